@@ -16,6 +16,7 @@
 #include <henge/storage_check.h>
 #include <henge/update.hpp>
 
+/* Applications may rely on the standard headers that earlier releases included here. */
 #include <atomic>
 #include <cstdio>
 #include <cstdlib>
@@ -35,10 +36,10 @@ class write_guard {
     bool is_stopped() const noexcept {
         return stopped;
     }
-    void stop(const char *cause) noexcept {
+    void stop(const char *cause, const char *advice = "") noexcept {
         if (!stopped.exchange(true)) {
-            std::fprintf(stderr, "storage: %s. It accepts no more writes; restart the member\n",
-                         cause);
+            std::fprintf(stderr, "storage: %s. It accepts no more writes; restart the member%s\n",
+                         cause, advice);
         }
     }
     /* A call that is abandoned from now on is no failure. */
@@ -52,13 +53,6 @@ class write_guard {
 
 enum class access { read, write, sync };
 
-/* The result of a call that the wrapper makes itself. */
-struct probe_result {
-    std::promise<henge_status> status;
-    bool has_data = false;
-};
-
-class volatility_probe;
 class storage_adapter;
 } // namespace detail
 
@@ -77,14 +71,12 @@ class call {
     explicit call(henge_storage_call *raw) noexcept : self(raw) {
     }
     call(call &&other) noexcept
-        : self(std::exchange(other.self, nullptr)), guard(other.guard), is_sync(other.is_sync),
-          probe(std::move(other.probe)) {
+        : self(std::exchange(other.self, nullptr)), guard(other.guard), is_sync(other.is_sync) {
     }
     call &operator=(call other) noexcept {
         std::swap(self, other.self);
         std::swap(guard, other.guard);
         std::swap(is_sync, other.is_sync);
-        std::swap(probe, other.probe);
         return *this;
     }
     ~call() {
@@ -104,7 +96,6 @@ class call {
                                   found.value.size(),
                                   found.is_deleted,
                                   false};
-        note_data();
         return self != nullptr && henge_storage_yield(self, &raw);
     }
     /* See henge_storage_damaged. This completes the call. */
@@ -112,7 +103,6 @@ class call {
         if (self != nullptr && !is_sync) {
             henge_storage_damaged(self, first, last);
         }
-        note_data();
         done(is_sync ? HENGE_SYSTEM : HENGE_OK);
     }
     void done(henge_status status = HENGE_OK) noexcept {
@@ -129,25 +119,16 @@ class call {
 
   private:
     friend class detail::storage_adapter;
-    friend class detail::volatility_probe;
 
-    void note_data() noexcept {
-        if (probe != nullptr) {
-            probe->has_data = true;
-        }
-    }
     void complete(henge_status status) noexcept {
         if (self != nullptr) {
             henge_storage_done(std::exchange(self, nullptr), status);
-        } else if (probe != nullptr) {
-            std::exchange(probe, nullptr)->status.set_value(status);
         }
     }
 
     henge_storage_call *self;
     detail::write_guard *guard = nullptr; /* of a write or a sync */
     bool is_sync = false;
-    std::shared_ptr<detail::probe_result> probe; /* instead of `self` */
 };
 
 /* One shard's storage, which one thread constructs, calls and destroys. An exception fails the
@@ -161,8 +142,8 @@ class call {
  *
  * The wrapper cannot see what an exception has left in a file or its buffer. So if a write fails
  * cleanly, as for a busy database, catch the exception and call call::recovered, or override
- * throws_cleanly. A storage that has proved to be volatile (see engine_of) has no entry to tear,
- * so it keeps accepting writes after any exception but std::bad_alloc and std::system_error. */
+ * throws_cleanly. That includes a storage in memory, which the wrapper cannot distinguish from one
+ * with a memory-mapped file. */
 class storage {
   public:
     virtual ~storage() = default;
@@ -208,17 +189,6 @@ struct engine {
 
 namespace detail {
 
-/* The engine::open of engine_of. Any other might not expect a second call for the same shard. */
-struct storage_factory {
-    decltype(engine::open) open;
-    std::function<storage *(void *address, const std::string &directory)> open_at;
-    bool overrides_throws_cleanly;
-
-    std::unique_ptr<storage> operator()(const std::string &directory) const {
-        return open(directory);
-    }
-};
-
 /* Call it while handling an exception. */
 inline henge_status storage_failure() noexcept {
     try {
@@ -232,114 +202,26 @@ inline henge_status storage_failure() noexcept {
     }
 }
 
-inline bool has_no_files(const std::string &directory) noexcept {
-    try {
-        return std::filesystem::is_empty(directory);
-    } catch (...) {
-        return false;
-    }
+/* Release 0.6.0 briefly saved a marker in each new storage, which a crash or a failed write could
+ * leave behind. Such a storage is still new. */
+inline henge_storage_state without_marker(const henge_storage_state &state) noexcept {
+    constexpr uint64_t marker_disk_id = 0x70726f6265;
+    return state.disk_id == marker_disk_id && state.shards == 0 ? henge_storage_state{} : state;
 }
-
-/* Tests whether a storage is volatile. The contract says that a synced state survives, so a storage
- * that forgets it when it is reopened has nothing durable that a torn write could damage. Only a
- * new storage without records is tested, so that closing it cannot lose anything. */
-class volatility_probe {
-  public:
-    /* A crash during the test can leave the marker behind, in a storage that is still new. */
-    static henge_storage_state without_marker(const henge_storage_state &state) noexcept {
-        return state.disk_id == marker.disk_id && state.shards == 0 ? blank : state;
-    }
-
-    /* Throws if the storage cannot be reopened. */
-    bool run() {
-        const auto scan = [&](call &result) { opened->scan(result, 0, UINT64_MAX); };
-        if (!has_no_files(directory) || !execute(scan) || !store(marker)) {
-            return false;
-        }
-        if (has_no_files(directory) && reopen().disk_id == 0) {
-            return true;
-        }
-        store(blank);
-        return false;
-    }
-
-    const storage_factory &factory;
-    const std::string &directory;
-    std::unique_ptr<storage> &opened;
-
-  private:
-    static constexpr henge_storage_state blank = {}, marker = {0x70726f6265, 0, 0, 0, 1, {}};
-    static constexpr std::chrono::seconds timeout{5};
-
-    /* The address stays the same, because the constructor may have given it to the application. For
-     * the same reason, the memory is not freed if the constructor throws. */
-    henge_storage_state reopen() {
-        void *address = dynamic_cast<void *>(opened.get());
-        opened.release()->~storage();
-        opened.reset(factory.open_at(address, directory));
-        return opened->state();
-    }
-    bool store(const henge_storage_state &state) {
-        return execute([&](call &result) { opened->save(result, state); }) &&
-               execute([&](call &result) { opened->sync(result); });
-    }
-    /* Returns whether the call succeeded and found no data. */
-    bool execute(const std::function<void(call &)> &body) {
-        const auto outcome = std::make_shared<probe_result>();
-        std::future<henge_status> status = outcome->status.get_future();
-        bool is_ok = false;
-        try {
-            call result(nullptr);
-            result.probe = outcome;
-            body(result);
-            result.done();
-            is_ok =
-                status.wait_for(timeout) == std::future_status::ready && status.get() == HENGE_OK;
-        } catch (...) {
-            storage_failure();
-        }
-        if (!is_ok) {
-            reopen(); /* ends a call in flight, and recovers from a torn write */
-        }
-        return is_ok && !outcome->has_data;
-    }
-};
 
 } // namespace detail
 
-/* Opens each storage as Storage(directory, arguments...). The arguments are copied.
- *
- * A new storage that has no records and leaves its directory empty is destroyed and constructed
- * again before its first use. If it has forgotten a synced state, it is known to be volatile. A
- * public override of throws_cleanly skips this test. */
+/* Opens each storage as Storage(directory, arguments...). The arguments are copied. */
 template <class Storage, class... Arguments> engine engine_of(Arguments... arguments) {
-    const detail::storage_factory factory = {
-        [=](const std::string &directory) -> std::unique_ptr<storage> {
-            return std::make_unique<Storage>(directory, arguments...);
-        },
-        [=](void *address, const std::string &directory) -> storage * {
-            return ::new (address) Storage(directory, arguments...);
-        },
-        !std::is_same_v<decltype(&Storage::throws_cleanly), decltype(&storage::throws_cleanly)>};
-    return {factory, !std::is_same_v<decltype(&Storage::discard), decltype(&storage::discard)>,
+    return {[=](const std::string &directory) -> std::unique_ptr<storage> {
+                return std::make_unique<Storage>(directory, arguments...);
+            },
+            !std::is_same_v<decltype(&Storage::discard), decltype(&storage::discard)>,
             !std::is_same_v<decltype(&Storage::scan_group), decltype(&storage::scan_group)>,
             !std::is_same_v<decltype(&Storage::crash), decltype(&storage::crash)>};
 }
 
 namespace detail {
-
-/* Whether the exception that is being handled can have interrupted a change to memory, or comes
- * from the operating system. */
-inline bool is_interruption() noexcept {
-    try {
-        throw;
-    } catch (const std::exception &failure) {
-        return dynamic_cast<const std::bad_alloc *>(&failure) != nullptr ||
-               dynamic_cast<const std::system_error *>(&failure) != nullptr;
-    } catch (...) {
-        return false;
-    }
-}
 
 /* The context of a struct henge_storage. */
 class storage_adapter {
@@ -347,16 +229,9 @@ class storage_adapter {
     static henge_status open(const engine &of, const char *directory, henge_storage *out) noexcept {
         try {
             auto self = std::make_unique<storage_adapter>();
-            self->directory = directory;
             self->opened = of.open(directory);
-            const henge_storage_state state = self->opened->state();
-            const auto *factory = of.open.target<storage_factory>();
+            out->state = without_marker(self->opened->state());
             self->throws_cleanly = self->opened->throws_cleanly();
-            if (state.disk_id == 0 && !self->throws_cleanly && factory != nullptr &&
-                !factory->overrides_throws_cleanly) {
-                self->is_volatile = volatility_probe{*factory, self->directory, self->opened}.run();
-            }
-            out->state = volatility_probe::without_marker(state);
             out->allows_expiry = self->opened->allows_expiry();
             out->context = self.release();
         } catch (...) {
@@ -385,9 +260,15 @@ class storage_adapter {
     }
 
   private:
-    /* Call it while handling a write's exception. */
-    bool survives_exception() const noexcept {
-        return throws_cleanly || (is_volatile && !is_interruption() && has_no_files(directory));
+    void stop_after_exception(access kind) noexcept {
+        if (kind == access::sync) {
+            guard.stop("a sync has thrown an exception");
+        } else if (kind == access::write && !throws_cleanly) {
+            guard.stop("a write has thrown an exception",
+                       ". If exceptions always leave this storage consistent, as they may in an "
+                       "in-memory engine, override throws_cleanly() to return true, or compile "
+                       "with -DHENGE_STORAGE_THROWS_CLEANLY");
+        }
     }
     template <class Body>
     static void run(void *context, henge_storage_call *raw, access kind,
@@ -405,10 +286,8 @@ class storage_adapter {
             result.done();
         } catch (...) {
             const henge_status status = storage_failure();
-            const bool is_harmless = kind == access::read || status == HENGE_FULL ||
-                                     (kind == access::write && self.survives_exception());
-            if (!is_harmless) {
-                self.guard.stop("a write or a sync has thrown an exception");
+            if (status != HENGE_FULL) {
+                self.stop_after_exception(kind);
             }
             result.done(status);
         }
@@ -457,8 +336,7 @@ class storage_adapter {
 
     std::vector<record> batch; /* of the one write that is in flight */
     write_guard guard;         /* outlives the calls that the storage's destructor ends */
-    std::string directory;
-    bool throws_cleanly = false, is_volatile = false;
+    bool throws_cleanly = false;
     std::unique_ptr<storage> opened;
 };
 

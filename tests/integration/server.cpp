@@ -128,41 +128,34 @@ static bool stops(const char *directory, call_kind kind, decltype(behavior) fail
 
 /* --- Which storages continue after an exception --- */
 
-/* What a storage keeps outside its directory, as on a mapped device, and how it behaves. */
+/* What a storage keeps outside its directory, as on a mapped device, and how it was used. */
 struct device {
-    bool is_durable = false, has_records = false;
-    std::function<void(henge::call &)> sync = [](henge::call &) {};
     henge_storage_state state = {};
-    std::vector<const henge::storage *> instances = {};
+    unsigned constructions = 0, calls = 0;
 };
 
 struct device_storage : henge::storage {
     device_storage(const std::string &, device *given) : medium(*given) {
-        medium.instances.push_back(this);
-        if (!medium.is_durable) {
-            medium.state = {};
-        }
+        medium.constructions++;
     }
     henge_storage_state state() override {
         return medium.state;
     }
     void get(henge::call &, uint64_t, std::string_view) override {
     }
-    void scan(henge::call &call, uint64_t, uint64_t) override {
-        if (medium.has_records) {
-            call.yield({});
-        }
+    void scan(henge::call &, uint64_t, uint64_t) override {
+        medium.calls++;
     }
     void merge(henge::call &call, const std::vector<henge::record> &) override {
         behavior(call);
     }
     void remove(henge::call &, const std::vector<henge::record> &) override {
     }
-    void save(henge::call &, const henge_storage_state &state) override {
-        medium.state = state;
+    void save(henge::call &, const henge_storage_state &) override {
+        medium.calls++;
     }
-    void sync(henge::call &call) override {
-        medium.sync(call);
+    void sync(henge::call &) override {
+        medium.calls++;
     }
     device &medium;
 };
@@ -175,14 +168,12 @@ template <bool IsClean> struct declared_storage : device_storage {
 };
 
 /* Opens a new storage, in which a merge throws. Returns whether the next merge succeeds. */
-template <class Exception = std::runtime_error>
-static bool survives(const henge::engine &engine, const std::string &directory,
-                     Exception exception = Exception("the database is busy")) {
+static bool survives(const henge::engine &engine, const std::string &directory) {
     using adapter = henge::detail::storage_adapter;
     henge_storage storage = {};
     REQUIRE(adapter::open(engine, directory.c_str(), &storage) == HENGE_OK);
     REQUIRE(storage.state.disk_id == 0 && storage.state.epoch == 0);
-    behavior = [&](henge::call &) { throw exception; };
+    behavior = [](henge::call &) { throw std::runtime_error("the database is busy"); };
     REQUIRE(execute(storage, MERGE) != HENGE_OK);
     behavior = [](henge::call &) {};
     const henge_status later = execute(storage, MERGE);
@@ -190,47 +181,33 @@ static bool survives(const henge::engine &engine, const std::string &directory,
     return later == HENGE_OK;
 }
 
-static void check_only_memory_survives_exceptions(const std::string &directory) {
+static void check_only_a_declaration_survives_exceptions(const std::string &directory) {
     device medium;
-    const henge::engine engine = henge::engine_of<device_storage>(&medium);
-    REQUIRE(survives(engine, directory));
-    REQUIRE(medium.instances.size() == 2 && medium.instances[0] == medium.instances[1]);
-    REQUIRE(!survives(engine, directory, std::bad_alloc()));
-    REQUIRE(!survives(engine, directory, std::system_error(EIO, std::generic_category())));
-
-    medium.is_durable = true;
-    REQUIRE(!survives(engine, directory) && medium.state.disk_id == 0);
-
-    std::future<void> completion;
-    medium.sync = [&](henge::call &call) {
-        completion = std::async(std::launch::async, &henge::call::done, std::move(call), HENGE_OK);
+    const auto was_only_constructed = [&] {
+        const device used = std::exchange(medium, {});
+        return used.constructions == 1 && used.calls == 0;
     };
-    REQUIRE(!survives(engine, directory) && medium.state.disk_id == 0);
-
-    /* A failed test proves nothing, and the marker that it leaves behind is no identity. */
-    medium.sync = [](henge::call &) { throw std::runtime_error("EIO"); };
-    REQUIRE(!survives(engine, directory) && medium.state.disk_id != 0);
-    REQUIRE(!survives(engine, directory));
-    medium.is_durable = false;
-    REQUIRE(!survives(engine, directory));
+    REQUIRE(!survives(henge::engine_of<device_storage>(&medium), directory));
+    REQUIRE(was_only_constructed());
+    REQUIRE(!survives(henge::engine_of<declared_storage<false>>(&medium), directory));
+    REQUIRE(was_only_constructed());
+    REQUIRE(survives(henge::engine_of<declared_storage<true>>(&medium), directory));
+    REQUIRE(was_only_constructed());
 }
 
-static void check_storages_that_are_not_reopened(const std::string &directory) {
-    device medium;
-    const henge::engine engine = henge::engine_of<device_storage>(&medium);
-    const auto was_opened_once = [&] { return std::exchange(medium, {}).instances.size() == 1; };
-    const henge::engine custom = {[&](const std::string &path) { return engine.open(path); }};
-    REQUIRE(!survives(custom, directory) && was_opened_once());
-    REQUIRE(!survives(henge::engine_of<declared_storage<false>>(&medium), directory) &&
-            was_opened_once());
-    medium.is_durable = true;
-    REQUIRE(survives(henge::engine_of<declared_storage<true>>(&medium), directory) &&
-            was_opened_once());
-    medium.has_records = true;
-    REQUIRE(!survives(engine, directory) && was_opened_once());
-    medium.sync = [&](henge::call &) { const std::ofstream created(directory + "/log"); };
-    REQUIRE(!survives(engine, directory) && was_opened_once());
-    REQUIRE(!survives(engine, directory) && was_opened_once()); /* now the file exists */
+static void check_marker_of_0_6_is_no_identity(const std::string &directory) {
+    const auto opened_state = [&](device medium) {
+        using adapter = henge::detail::storage_adapter;
+        henge_storage storage = {};
+        REQUIRE(adapter::open(henge::engine_of<device_storage>(&medium), directory.c_str(),
+                              &storage) == HENGE_OK);
+        adapter::close(storage.context);
+        return storage.state;
+    };
+    henge_storage_state marker = {0x70726f6265, 0, 0, 0, 1, {}};
+    REQUIRE(opened_state({marker}).disk_id == 0 && opened_state({marker}).epoch == 0);
+    marker.shards = 1; /* a real state whose random ID happens to be the marker's */
+    REQUIRE(opened_state({marker}).disk_id == marker.disk_id);
 }
 
 /* For a build with HENGE_STORAGE_THROWS_CLEANLY. */
@@ -368,8 +345,8 @@ int main(int argc, char **argv) try {
     check_batch_without_memory(argv[1]);
     const std::string empty = std::string(argv[1]) + "/empty";
     std::filesystem::create_directory(empty);
-    check_only_memory_survives_exceptions(empty);
-    check_storages_that_are_not_reopened(empty);
+    check_only_a_declaration_survives_exceptions(empty);
+    check_marker_of_0_6_is_no_identity(empty);
     char option[] = "--check";
     char *arguments[] = {argv[0], option};
     REQUIRE(example_main(2, arguments) == 0);

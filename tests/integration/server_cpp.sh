@@ -14,5 +14,7 @@ compile() {
 compile -o "$work/server"
 compile -o "$work/declared" -DHENGE_STORAGE_THROWS_CLEANLY
 [ ! -w /dev/shm ] || export TMPDIR=/dev/shm # the checks make thousands of syncs
-"$work/server" "$work"
+"$work/server" "$work" 2>&1 | tee "$work/output"
+grep -q 'a write has thrown.*throws_cleanly().*-DHENGE_STORAGE_THROWS_CLEANLY' "$work/output"
+grep -q 'a sync has thrown.*restart the member$' "$work/output" # no declaration covers syncs
 "$work/declared" "$work" --declared
