@@ -79,7 +79,8 @@ add_executable(bench_cluster
     cluster/busy.c cluster/command/cluster.c cluster/in_process.c cluster/loss.c cluster/machine.c
     cluster/crew.c cluster/descriptors.c cluster/nodes.c cluster/state.c
     cluster/command/options.c cluster/phases.c cluster/processes.c cluster/single.c cluster/spread.c
-    cluster/routers.c cluster/rows.c cluster/saturation.c cluster/watch.c
+    cluster/routers.c cluster/rows.c cluster/saturation.c cluster/suspension.c cluster/watch.c
+    cluster/results/drawn.c cluster/results/printable.c
     cluster/results/child.c cluster/results/compare.c cluster/results/csv.c
     cluster/results/curves.c cluster/results/output.c cluster/results/page.c
     cluster/results/record.c cluster/results/request.c cluster/results/results.c

@@ -22,6 +22,7 @@
  *     busy.c        other programs that take CPU time
  *     scenario/     --scenario, which replaces the phases
  *     saturation.c  detects that the CPUs limit the run
+ *     suspension.c  detects that the run was suspended
  *     rows.c        collects the measurements
  *     results/      sweeps, comparisons and the output formats
  *
@@ -159,6 +160,7 @@ extern struct cluster {
     const char *phase_names[1 + PHASES];
     double phase_begins_s[1 + PHASES];
     double phase_limited_s[1 + PHASES]; /* for how long the CPUs were saturated */
+    double phase_suspended_s[1 + PHASES];
     uint32_t phases_count;
     bool is_in_phase;
     json_t *skipped;                        /* phase -> reason; NULL: none */
@@ -359,7 +361,8 @@ uint64_t cpu_ns(void);
 uint64_t threads_cpu_ns(const char *name);
 double machine_busy_s(void); /* CPU of all programs so far */
 double machine_cpus(void);
-bool any_rank_is_saturated(void); /* see saturation_sample */
+bool any_rank_is_saturated(void);  /* see saturation_sample */
+double longest_suspension_s(void); /* of any rank: see suspension_take_s */
 /* The memory that all processes may still take, and that ulimit -v and -d leave to this one.
  * Infinite if unknown or unlimited. */
 double machine_free_kib(void);
@@ -372,6 +375,7 @@ struct resource {
         RESOURCE_CPU_NS,
         RESOURCE_THREADS_CPU_NS,
         RESOURCE_SATURATION,
+        RESOURCE_SUSPENDED_S,    /* the maximum instead of the sum */
         RESOURCE_MACHINE_BUSY_S, /* from here on, each machine counts once */
         RESOURCE_MACHINE_CPUS
     } kind;

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "bench/cluster/slowed_clock.h"
 #include "bench/cluster/saturation.h"
+#include "bench/cluster/suspension.h"
 #include <dirent.h>
 #include <math.h>
 #include <stdio.h>
@@ -109,7 +110,8 @@ static uint64_t ended_cpu_ns(void) {
 
 static uint64_t local_cpu_ns(void) {
     if (!cluster.options.has_processes) {
-        const uint64_t own_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID) + slowed_clock_cpu_ns();
+        const uint64_t own_ns =
+            clock_ns(CLOCK_THREAD_CPUTIME_ID) + slowed_clock_cpu_ns() + suspension_cpu_ns();
         const uint64_t all_ns = clock_ns(CLOCK_PROCESS_CPUTIME_ID);
         return all_ns > own_ns ? all_ns - own_ns : 0; /* the clocks tick in different steps */
     }
@@ -171,6 +173,8 @@ double resource_read(const struct resource *resource) {
         return (double)local_threads_cpu_ns(resource->thread);
     case RESOURCE_SATURATION:
         return saturation_sample();
+    case RESOURCE_SUSPENDED_S:
+        return suspension_take_s();
     case RESOURCE_MACHINE_BUSY_S:
         return local_busy_s();
     case RESOURCE_MACHINE_CPUS:
@@ -204,6 +208,10 @@ double machine_busy_s(void) {
 
 bool any_rank_is_saturated(void) {
     return total_of((struct resource){.kind = RESOURCE_SATURATION}) > 0;
+}
+
+double longest_suspension_s(void) {
+    return total_of((struct resource){.kind = RESOURCE_SUSPENDED_S});
 }
 
 double machine_cpus(void) {

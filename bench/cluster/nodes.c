@@ -2,6 +2,7 @@
  * statistics; see cluster.h. */
 #include "bench/cluster/cluster.h"
 #include "bench/cluster/clock_mode.h"
+#include "bench/cluster/suspension.h"
 #include "bench/cluster/slowed_clock.h"
 #include <math.h>
 #include <stdio.h>
@@ -92,7 +93,7 @@ bool nodes_open(void) {
         pthread_mutex_init(&cluster.nodes[slot].lock, NULL);
     }
     /* Stacks and packet buffers count against a ulimit even while unused, so check that again. */
-    return clock_mode_open() && cluster.kind->open() && crew_open() &&
+    return clock_mode_open() && cluster.kind->open() && crew_open() && suspension_open() &&
            (isinf(process_free_kib()) || memory_ensure());
 }
 

@@ -98,6 +98,9 @@ json_t *rows_json(void) {
         if (table.phases[i] != NO_PHASE && saturation_is_measurable()) {
             json_put_bool(entry, "cpu_limited", cluster.phase_limited_s[table.phases[i]] > 0);
         }
+        if (table.phases[i] != NO_PHASE && cluster.phase_suspended_s[table.phases[i]] > 0) {
+            json_put_bool(entry, "suspended", true);
+        }
     }
     json_put(report, "distributions", distributions_json());
     json_put(report, "skipped",

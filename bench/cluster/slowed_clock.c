@@ -62,6 +62,10 @@ uint64_t real_clock_ns(void) {
     return kernel_ns(CLOCK_MONOTONIC);
 }
 
+uint64_t real_boot_clock_ns(void) {
+    return kernel_ns(CLOCK_BOOTTIME);
+}
+
 /* The limit is loaded first, because a new limit with the previous lag would overshoot. */
 static uint64_t slowed_ns(void) {
     const uint64_t limit_ns = slowed.limit_ns;

@@ -39,5 +39,7 @@ uint64_t slowed_clock_cpu_ns(void);
 
 /* The kernel's CLOCK_MONOTONIC. */
 uint64_t real_clock_ns(void);
+/* Its CLOCK_BOOTTIME, which also counts while the machine sleeps. */
+uint64_t real_boot_clock_ns(void);
 
 #endif

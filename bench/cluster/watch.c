@@ -372,6 +372,10 @@ void usage_end(struct usage *usage) {
 
 void phase_end(void) {
     check_saturation();
+    const double suspended_s = longest_suspension_s();
+    if (cluster.is_in_phase) {
+        cluster.phase_suspended_s[cluster.phases_count - 1] = suspended_s;
+    }
     cluster.is_in_phase = false;
 }
 

@@ -210,8 +210,10 @@ json_t *report_to_json(const char *bench, const struct report_row *rows, size_t 
                      pinned_cpu, "optimised", build_warning()[0] == '\0', "rows", list);
 }
 
+/* In ASCII, every control character that a terminal acts on is escaped. */
 static void value_write(FILE *out, const json_t *value) {
-    const size_t flags = JSON_COMPACT | JSON_ENCODE_ANY | JSON_REAL_PRECISION(EXACT_DIGITS);
+    const size_t flags =
+        JSON_COMPACT | JSON_ENCODE_ANY | JSON_ENSURE_ASCII | JSON_REAL_PRECISION(EXACT_DIGITS);
     if (!json_is_array(value)) {
         json_dumpf(value, out, flags);
         return;
@@ -229,7 +231,11 @@ void report_write_json(FILE *out, json_t *report) {
     json_t *value;
     fputc('{', out);
     json_object_foreach(report, key, value) {
-        fprintf(out, "%s\"%s\":", separator, key);
+        json_t *name = json_string(key);
+        fputs(separator, out);
+        value_write(out, name);
+        json_decref(name);
+        fputc(':', out);
         value_write(out, value);
         separator = ",";
     }

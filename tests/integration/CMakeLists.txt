@@ -175,13 +175,13 @@ endif()
 henge_integration_test(bench_limits TIER ci SANITIZED long SCRIPT bench_limits.sh)
 henge_integration_test(bench_clock TIER ci SCRIPT bench_clock.sh)
 henge_integration_test(bench_results TIER ci SANITIZED long SCRIPT bench_results.py
-    ARGUMENTS Quick Report Files Slurm)
+    ARGUMENTS Quick Report Files Draws Escapes Suspension Slurm)
 henge_integration_test(bench_results_phases TIER long TIMEOUT 900
     SCRIPT bench_results.py ARGUMENTS Slow)
 if(BENCH_MPICH_FOUND AND HENGE_SANITIZE STREQUAL "") # MPICH is not instrumented
     henge_integration_test(bench_ranks TIER ci SCRIPT bench_ranks.py)
     henge_integration_test(bench_ranks_slow TIER long SCRIPT bench_ranks.py
-        ARGUMENTS all_phases stalled_rank stalled_launcher TIMEOUT 900)
+        ARGUMENTS all_phases suspended_rank stalled_rank stalled_launcher TIMEOUT 900)
     henge_waits(30 bench_ranks bench_ranks_slow)
 endif()
 henge_integration_test(bench_store_scenarios TIER long SCRIPT bench_store.sh)

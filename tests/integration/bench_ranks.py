@@ -188,6 +188,16 @@ def all_phases(nodes: int) -> None:
     assert phases >= {"single", "crash", "join", "restart", "kill", "churn", "hint", "flood"}
 
 
+def suspended_rank(nodes: int) -> None:
+    job = Job(nodes, *BIND, "--json", "--phases", "update", "--updates", "5", "--idle", "1")
+    pid = job.pid_once_formed(2)
+    os.kill(pid, signal.SIGSTOP)
+    time.sleep(1)
+    os.kill(pid, signal.SIGCONT)
+    job.report()
+    assert json.loads(Path("output").read_text())["suspended"], job.text()
+
+
 def stalled_rank(nodes: int) -> None:
     for rank in (2, 0):
         job = start_long_run(nodes)
@@ -213,7 +223,7 @@ def stalled_launcher(nodes: int) -> None:
 
 SHORT = [report, scenario, killed_worker, killed_rank_0, unreported_kill, bad_usage,
          different_scenarios, without_mpich]
-LONG = [all_phases, stalled_rank, stalled_launcher]
+LONG = [all_phases, suspended_rank, stalled_rank, stalled_launcher]
 
 
 def create_hosts() -> None:

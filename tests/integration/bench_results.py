@@ -433,6 +433,122 @@ class Files(Case):
         self.assertEqual(os.listdir(), ["big"])
 
 
+class Draws(Case):
+    SCENARIO = "nodes 6\nduration 9\nvar AT 100~900ms\nat $AT crash 1\n"
+
+    def repeat(self, name: str, scenario: str, arguments: str = "") -> str:
+        Path("my.sim").write_text(scenario)
+        return self.bench(f"--scenario my.sim --simulate --repeat 3 --output {name} {arguments}")
+
+    def assert_groups(self, printed: str, runs: int) -> None:
+        self.assertEqual(set(re.findall(r"\bn=(\d+)", printed)), {str(runs)}, printed)
+
+    def test_repetitions_are_one_group_whatever_they_draw(self) -> None:
+        for scenario, arguments in (
+                (self.SCENARIO, ""),
+                (self.SCENARIO, "--var AT=10~90ms"),
+                (self.SCENARIO, "--sweep AT=10~90ms,100~900ms"),
+                (self.SCENARIO + "var P 500~900\nset probe.period_ms $P\n", "")):
+            with self.subTest(scenario=scenario, arguments=arguments):
+                printed = self.repeat("a", scenario, f"{arguments} --metric requests.failed")
+                self.assert_groups(printed, 3)
+                self.assertIn("draws", printed)
+                self.repeat("b", scenario, f"{arguments} --seed 4 --set gossip.fanout=7")
+                printed = self.bench("--compare a b --metric requests.failed")
+                self.assert_groups(printed, 3)
+                self.assertRegex(printed, "(within|beyond) the spread")
+                self.assertEqual(set(re.findall(r"differ in (\S+):", printed)), {"gossip.fanout"})
+
+    def test_what_the_user_has_changed_still_separates_runs(self) -> None:
+        self.repeat("a", self.SCENARIO)
+        for scenario, arguments, runs in ((self.SCENARIO, "", 6),
+                                          (self.SCENARIO, "--var AT=1", 3),
+                                          (self.SCENARIO, "--nodes 7", 3),
+                                          (self.SCENARIO.replace("900", "200"), "", 3)):
+            with self.subTest(scenario=scenario, arguments=arguments):
+                self.repeat("b", scenario, f"--seed 4 {arguments}")
+                self.assert_groups(self.bench("--read a b --metric requests.failed"), runs)
+
+
+def marked(value: Any, mark: str) -> Any:
+    """Appends the mark to every text, and adds a marked copy of every scalar field."""
+    if isinstance(value, list):
+        return [marked(each, mark) for each in value]
+    if isinstance(value, dict):
+        fields = {key: marked(each, mark) for key, each in value.items()}
+        return fields | {key + mark: each for key, each in fields.items()
+                         if not isinstance(each, (dict, list))}
+    return value + mark if isinstance(value, str) and value != "cluster" else value
+
+
+class Escapes(Case):
+    MARK = '\x1b[2J\x9b31m\x07\u202e"\nforged'
+    CONTROL = "[\x00-\x08\x0b-\x1f\x80-\x9f\u202e]"
+
+    def test_no_text_of_a_saved_file_controls_the_terminal(self) -> None:
+        self.bench(f"{SIMULATED} --nodes 6 --output simulated")
+        for run in (load(str(SAVED_RUN)) | {"skipped": {"churn": "why"}}, load("simulated")):
+            edited = marked(run, self.MARK)
+            Path("plain").write_text(json.dumps(run))
+            Path("edited").write_text(json.dumps(edited))
+            Path("both").write_text(json.dumps([run, edited]))
+            for arguments in ("--read edited", "--read both", "--compare both edited"):
+                printed = self.bench(f"{arguments} --all --output j --csv c --html h --svg s")
+                self.assertIn(r"\x1b[2J\x9b31m", printed)
+                self.assertNotIn("\nforged", printed)
+                for text in (printed, *(Path(name).read_text() for name in "jchs")):
+                    self.assertNotRegex(text, self.CONTROL)
+                ElementTree.parse("s")
+            printed = self.bench("--read edited --json")
+            self.assertNotRegex(printed, self.CONTROL)
+            self.assertEqual(json.loads(printed)["runs"], [edited])
+
+    def test_an_error_does_not_quote_control_characters(self) -> None:
+        Path("bad").write_text('{"bench": \x9b}')
+        self.assertIn(r"\x9b", self.bench("--read bad", 1))
+
+
+class Suspension(Case):
+    def suspend(self, arguments: str, stops_child: bool = False) -> str:
+        """Stops the benchmark or one of its daemons for longer than the idle phase."""
+        command = f"bench cluster --nodes 2 --phases idle --idle 3 --output r.json {arguments}"
+        with subprocess.Popen([HENGE, *command.split()], text=True, stdout=subprocess.PIPE,
+                              stderr=subprocess.PIPE) as bench:
+            assert bench.stderr is not None
+            self.assertTrue(any(" s  idle" in line for line in bench.stderr))
+            pid = bench.pid
+            if stops_child:
+                pid = int(subprocess.check_output(["pgrep", "-P", str(pid)]).split()[0])
+            os.kill(pid, signal.SIGSTOP)
+            time.sleep(4)
+            os.kill(pid, signal.SIGCONT)
+            printed = bench.communicate()[0]
+        self.assertEqual(bench.returncode, 0, printed)
+        return printed
+
+    def test_every_format_reports_a_pause_that_outlasts_its_phase(self) -> None:
+        printed = self.suspend("--csv r.csv --html r.html --svg r.svg")
+        for text in (printed, Path("r.html").read_text(), Path("r.svg").read_text()):
+            self.assertRegex(text, "[Ss]uspended during.* idle")
+        self.assertRegex(printed, "Idle CPU per node.*suspended")
+        self.assertEqual(load_csv("r.csv")[0]["suspended"], "true")
+        self.assertGreater(load("r.json")["phases"][-1]["suspended_s"], 0)
+
+    def test_a_stopped_daemon_counts(self) -> None:
+        self.assertRegex(self.suspend("--processes", stops_child=True), "suspended during.* idle")
+
+    def test_a_comparison_does_not_judge_suspended_runs(self) -> None:
+        save_runs("a", [1, 2, 3])
+        save_runs("b", [4, 5, 26])
+        self.assertNotIn("suspended", self.bench("--compare a b"))
+        saved = load("b")
+        saved["runs"][2]["rows"][0]["suspended"] = True
+        Path("b").write_text(json.dumps(saved))
+        self.assertIn("n=3) suspended", self.bench("--read b --svg b.svg"))
+        self.assertIn("hollow points were suspended", Path("b.svg").read_text())
+        self.assertIn("not judged because a run was suspended", self.bench("--compare a b"))
+
+
 class Slurm(Case):
     STEP = {**os.environ, "SLURM_STEP_NUM_TASKS": "4"}
 

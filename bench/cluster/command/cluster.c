@@ -154,6 +154,9 @@ static int run_command(int count, char **arguments) {
     if (!members_fit() || !loss_prepare() || !busy_prepare() || !nodes_open() || !run()) {
         cluster.has_failed = true;
     }
+    if (cluster.is_in_phase) { /* it has failed, possibly because it was suspended */
+        phase_end();
+    }
     if (cluster.is_terminal) {
         fputs("\r\033[K", stderr);
     }

@@ -7,6 +7,7 @@
 #include "bench/cluster/ranks/rpc.h"
 #include "bench/cluster/ranks/world.h"
 #include "bench/cluster/scenario/plan.h"
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -60,14 +61,22 @@ static void add_each_machine(void *sum, const struct rpc *rpc) {
     }
 }
 
+static void keep_largest(void *largest, const struct rpc *rpc) {
+    *(double *)largest = fmax(*(double *)largest, *(const double *)rpc->reply->data);
+}
+
 static double sum_over_ranks(const struct resource *resource) {
     double sum = resource_read(resource);
     if (resource->kind == RESOURCE_CPU_NS) {
         sum -= (double)rpc_thread_cpu_ns(); /* like the main thread, it only measures */
     }
-    const bool is_of_machine = resource->kind >= RESOURCE_MACHINE_BUSY_S;
-    rpc_broadcast(RANK_RESOURCE, resource, sizeof(*resource),
-                  is_of_machine ? add_each_machine : add_each_rank, &sum);
+    void (*combine)(void *, const struct rpc *) = add_each_rank;
+    if (resource->kind == RESOURCE_SUSPENDED_S) {
+        combine = keep_largest;
+    } else if (resource->kind >= RESOURCE_MACHINE_BUSY_S) {
+        combine = add_each_machine;
+    }
+    rpc_broadcast(RANK_RESOURCE, resource, sizeof(*resource), combine, &sum);
     return sum > 0 ? sum : 0;
 }
 

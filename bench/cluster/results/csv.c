@@ -1,6 +1,7 @@
 /* bench/cluster/results/csv.c - results in long format, quoted as in RFC 4180. Every line carries
  * its run's whole configuration, so lines can be filtered freely. See formats.h. */
 #include "bench/cluster/results/formats.h"
+#include "bench/cluster/results/printable.h"
 #include <string.h>
 
 static const char *const row_fields[] = {"name", "value", "low", "high", "unit", "cpu_limited"};
@@ -21,18 +22,14 @@ static bool is_formula(const char *text) {
 /* Semicolons and tabs are quoted too, because spreadsheets may also take them for separators. */
 static void text_write(FILE *out, const char *text) {
     const char *guard = is_formula(text) ? "'" : "";
-    if (strpbrk(text, ",;\t\"\r\n") == NULL) {
-        fprintf(out, ",%s%s", guard, text);
-        return;
+    const char *quote = strpbrk(text, ",;\t\"\r\n") != NULL ? "\"" : "";
+    fprintf(out, ",%s%s", quote, guard);
+    for (const char *inner; (inner = strchr(text, '"')) != NULL; text = inner + 1) {
+        printable_write(out, text, (size_t)(inner - text));
+        fputs("\"\"", out);
     }
-    fprintf(out, ",\"%s", guard);
-    for (; *text != '\0'; text++) {
-        if (*text == '"') {
-            fputc('"', out);
-        }
-        fputc(*text, out);
-    }
-    fputc('"', out);
+    printable_write(out, text, strlen(text));
+    fputs(quote, out);
 }
 
 static void value_write(FILE *out, const json_t *value) {

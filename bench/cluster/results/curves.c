@@ -142,7 +142,8 @@ static void mark_draw(const struct plot *plot, const struct mark *mark) {
     fprintf(plot->out,
             "<circle cx='%.1f' cy='%.1f' r='3.5' fill='%s' stroke='%s' stroke-width='1.5'>"
             "<title>%g (%g to %g, n=%zu)</title></circle>\n",
-            x, plot_y(plot, summary->median), summary->is_cpu_limited ? "#fff" : color, color,
+            x, plot_y(plot, summary->median),
+            summary->is_cpu_limited || summary->is_suspended ? "#fff" : color, color,
             summary->median, summary->least, summary->most, summary->count);
 }
 
@@ -169,20 +170,25 @@ static void series_draw(struct plot plot, const struct scaling *scaling, size_t 
 
 static const char *subtitle_of(const struct results *results, const struct scaling *scaling,
                                char text[LABEL_BYTES]) {
-    bool is_limited = false, is_repeated = false, is_simulated = true;
+    bool is_limited = false, is_suspended = false, is_repeated = false, is_simulated = true;
     const char *label;
     json_t *runs;
     for (size_t i = 0; i < scaling->count; i++) {
         is_limited |= scaling->marks[i].summary.is_cpu_limited;
+        is_suspended |= scaling->marks[i].summary.is_suspended;
         is_repeated |= scaling->marks[i].summary.count > 1;
     }
     json_object_foreach(results->points, label, runs) {
         is_simulated &= strcmp(run_parameter(json_array_get(runs, 0), "clock"), "simulated") == 0;
     }
+    const char *hollow = is_limited ? "; hollow points were limited by the CPUs" : "";
+    if (is_suspended) {
+        hollow = is_limited ? "; hollow points were suspended or CPU-limited"
+                            : "; hollow points were suspended";
+    }
     snprintf(text, LABEL_BYTES, "%s%s%s",
              is_repeated ? "Median and range of runs" : "One run per point",
-             is_simulated ? ", simulated" : "",
-             is_limited ? "; hollow points were limited by the CPUs" : "");
+             is_simulated ? ", simulated" : "", hollow);
     return text;
 }
 

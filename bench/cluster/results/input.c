@@ -24,12 +24,11 @@ struct field {
     const struct field *element; /* the fields of the objects in an array */
 };
 
-static const struct field row_fields[] = {{"name", JSON_STRING, NULL},
-                                          {"value", JSON_REAL, NULL},
-                                          {"unit", JSON_STRING, NULL},
-                                          {"cpu_limited", JSON_TRUE, NULL},
-                                          {0}};
-static const struct field phase_fields[] = {{"cpu_limited_s", JSON_REAL, NULL}, {0}};
+static const struct field row_fields[] = {
+    {"name", JSON_STRING, NULL},      {"value", JSON_REAL, NULL},     {"unit", JSON_STRING, NULL},
+    {"cpu_limited", JSON_TRUE, NULL}, {"suspended", JSON_TRUE, NULL}, {0}};
+static const struct field phase_fields[] = {
+    {"cpu_limited_s", JSON_REAL, NULL}, {"suspended_s", JSON_REAL, NULL}, {0}};
 static const struct field sample_fields[] = {{"at_s", JSON_REAL, NULL}, {0}};
 static const struct field run_fields[] = {{"rows", JSON_ARRAY, row_fields},
                                           {"phases", JSON_ARRAY, phase_fields},

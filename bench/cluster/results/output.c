@@ -2,6 +2,7 @@
 #include "bench/cluster/results/output.h"
 #include "tools/sim/report/chart.h"
 #include "bench/cluster/results/formats.h"
+#include "bench/cluster/results/printable.h"
 #include "bench/cluster/results/request.h"
 #include "bench/common/report.h"
 #include <errno.h>
@@ -135,12 +136,35 @@ static bool is_partial(const struct results *results) {
     return is_lacking && results_request.files_count == 0;
 }
 
+/* markup_escape leaves the control characters beyond ASCII, on which some terminals act too. */
+static bool markup_write(FILE *out, int format, const struct results *results) {
+    char *text = NULL;
+    size_t bytes = 0;
+    FILE *buffer = open_memstream(&text, &bytes);
+    if (buffer == NULL) {
+        return false;
+    }
+    writers[format](buffer, results);
+    const bool has_failed = ferror(buffer);
+    const bool is_complete = fclose(buffer) == 0 && !has_failed;
+    if (is_complete) {
+        printable_write(out, text, bytes);
+    }
+    free(text);
+    return is_complete;
+}
+
 static bool file_write(FILE *out, int format, const struct results *results) {
     if (out == NULL) {
         return false;
     }
-    writers[format](out, results);
-    const bool is_written = !ferror(out);
+    bool is_written = true;
+    if (format == FORMAT_HTML || format == FORMAT_SVG) {
+        is_written = markup_write(out, format, results);
+    } else {
+        writers[format](out, results);
+    }
+    is_written &= !ferror(out);
     return fclose(out) == 0 && is_written;
 }
 

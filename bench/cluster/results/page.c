@@ -139,6 +139,7 @@ static void cell_write(FILE *out, struct summary summary) {
         fprintf(out, "<small>%s&ndash;%s, n=%zu</small>", quantity_number(summary.least, one),
                 quantity_number(summary.most, other), summary.count);
     }
+    fputs(summary.is_suspended ? "<small>suspended</small>" : "", out);
     fputs(summary.is_cpu_limited ? "<small>CPU-limited</small></td>" : "</td>", out);
 }
 

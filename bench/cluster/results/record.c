@@ -61,7 +61,7 @@ json_t *record_create(const struct henge_config *config, const char *clock) {
 
 static void phases_add(json_t *run) {
     json_t *phases = json_array();
-    bool is_limited = false;
+    bool is_limited = false, is_suspended = false;
     for (uint32_t i = 0; i < cluster.phases_count; i++) {
         const double end_s = i + 1 < cluster.phases_count ? cluster.phase_begins_s[i + 1] : now_s();
         json_t *phase = json_object();
@@ -69,11 +69,14 @@ static void phases_add(json_t *run) {
         json_put(phase, "begin_s", report_round(cluster.phase_begins_s[i], TIME_DIGITS));
         json_put(phase, "end_s", report_round(end_s, TIME_DIGITS));
         json_put(phase, "cpu_limited_s", report_round(cluster.phase_limited_s[i], VALUE_DIGITS));
+        json_put(phase, "suspended_s", report_round(cluster.phase_suspended_s[i], VALUE_DIGITS));
         json_array_append_new(phases, phase);
+        is_suspended |= cluster.phase_suspended_s[i] > 0;
         is_limited |= cluster.phase_limited_s[i] > 0;
     }
     json_put(run, "cpu_limited",
              saturation_is_measurable() ? json_boolean(is_limited) : json_null());
+    json_put_bool(run, "suspended", is_suspended);
     json_put(run, "phases", phases);
 }
 

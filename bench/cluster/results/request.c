@@ -1,19 +1,24 @@
 /* bench/cluster/results/request.c - see request.h. */
 #include "bench/cluster/results/request.h"
+#include "bench/cluster/results/printable.h"
 #include "henge/config.h"
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 struct results_request results_request;
 
 bool request_error(const char *format, ...) {
     va_list values;
+    char *message;
     va_start(values, format);
-    fputs("henge bench cluster: ", stderr);
-    vfprintf(stderr, format, values);
-    fputc('\n', stderr);
+    const bool is_formatted = vasprintf(&message, format, values) >= 0;
     va_end(values);
+    /* The message may quote a damaged file. */
+    fprintf(stderr, "henge bench cluster: %s\n",
+            is_formatted ? printable(message) : "out of memory");
+    free(is_formatted ? message : NULL);
     return false;
 }
 

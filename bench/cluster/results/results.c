@@ -2,6 +2,7 @@
 #include "bench/cluster/results/results.h"
 #include "base/hash.h"
 #include "base/plain_text.h"
+#include "bench/cluster/results/drawn.h"
 #include "bench/cluster/results/request.h"
 #include "bench/cluster/results/wording.h"
 #include "bench/common/report.h"
@@ -80,22 +81,34 @@ void variable_put(json_t *object, const char *name, json_t *value) {
     json_decref(key);
 }
 
+/* `values` are the run's variables or settings, as `kind` says. */
+static const char *drawable_text(const json_t *run, const char *kind, const json_t *values,
+                                 const char *name) {
+    const bool is_drawn = json_object_get(drawn_names(run, kind), name) != NULL;
+    return is_drawn ? "drawn" : scalar_text(json_object_get(values, name));
+}
+
+static const char *variable_text(const json_t *run, const char *name) {
+    return drawable_text(run, "variables", run_variables(run), name);
+}
+
 const char *run_parameter(const json_t *run, const char *name) {
-    const json_t *const sources[] = {run,
-                                     json_object_get(run, "parameters"),
-                                     json_object_get(run, "settings"),
-                                     json_object_get(run, "options"),
-                                     run_variables(run),
-                                     json_object_get(run, "scenario")};
+    const char *const texts[] = {
+        scalar_text(json_object_get(run, name)),
+        scalar_text(json_object_get(json_object_get(run, "parameters"), name)),
+        drawable_text(run, "settings", json_object_get(run, "settings"), name),
+        scalar_text(json_object_get(json_object_get(run, "options"), name)),
+        variable_text(run, name),
+        scalar_text(json_object_get(json_object_get(run, "scenario"), name))};
     const char *text = NULL;
     if (strncmp(name, VARIABLE_PREFIX, strlen(VARIABLE_PREFIX)) == 0) {
-        text = scalar_text(json_object_get(run_variables(run), name + strlen(VARIABLE_PREFIX)));
+        text = variable_text(run, name + strlen(VARIABLE_PREFIX));
     } else if (is_setting_row(name)) {
         const json_t *row = json_find_named(json_object_get(run, "rows"), name);
         text = scalar_text(json_object_get(row, "value"));
     }
-    for (size_t i = 0; text == NULL && i < sizeof(sources) / sizeof(sources[0]); i++) {
-        text = scalar_text(json_object_get(sources[i], name));
+    for (size_t i = 0; text == NULL && i < sizeof(texts) / sizeof(texts[0]); i++) {
+        text = texts[i];
     }
     return text != NULL ? text : "default";
 }
@@ -136,13 +149,15 @@ static const char *run_clock_note(const json_t *run) {
     return NULL;
 }
 
-const char *run_limited_phases(const json_t *run, double from_s, char text[LABEL_BYTES]) {
+/* Lists the phases in which `field` is positive. */
+static const char *phases_with(const json_t *run, const char *field, double from_s,
+                               char text[LABEL_BYTES]) {
     json_t *phase;
     size_t i;
     text[0] = '\0';
     json_array_foreach(json_object_get(run, "phases"), i, phase) {
         const size_t used = strlen(text);
-        const double seconds = json_fraction(phase, "cpu_limited_s", 0);
+        const double seconds = json_fraction(phase, field, 0);
         const double middle_s =
             (json_fraction(phase, "begin_s", 0) + json_fraction(phase, "end_s", 0)) / 2;
         if (seconds > 0 && middle_s >= from_s) {
@@ -151,6 +166,14 @@ const char *run_limited_phases(const json_t *run, double from_s, char text[LABEL
         }
     }
     return text;
+}
+
+const char *run_limited_phases(const json_t *run, double from_s, char text[LABEL_BYTES]) {
+    return phases_with(run, "cpu_limited_s", from_s, text);
+}
+
+const char *run_suspended_phases(const json_t *run, char text[LABEL_BYTES]) {
+    return phases_with(run, "suspended_s", 0, text);
 }
 
 static const json_t *row_find(const json_t *rows, const json_t *metric) {
@@ -225,7 +248,7 @@ json_t *runs_conditions(const json_t *runs) {
     size_t i;
     json_array_foreach(runs, i, run) {
         json_object_foreach(run_variables(run), name, value) {
-            const char *text = scalar_text(value);
+            const char *text = variable_text(run, name);
             if (text == NULL || strcmp(run_parameter(run, name), text) == 0) {
                 json_object_set(names, name, value);
             } else {
@@ -330,7 +353,7 @@ static void add_note(struct results *results, json_t *note) {
 }
 
 static void add_run_notes(struct results *results, const json_t *run, size_t number) {
-    char label[LABEL_BYTES];
+    char label[LABEL_BYTES], phases[LABEL_BYTES];
     const char *phase;
     json_t *reason;
     run_label(run, has_rows(run) ? results->axes : json_object_get(run, "parameters"), NULL, label);
@@ -339,6 +362,13 @@ static void add_run_notes(struct results *results, const json_t *run, size_t num
     } else if (json_flag(run, "failed")) {
         add_note(results, json_sprintf("Run %zu (%s) failed, and is left out of the statistics.",
                                        number, label));
+    }
+    if (run_suspended_phases(run, phases)[0] != '\0') {
+        add_note(
+            results,
+            json_sprintf(
+                "Warning: run %zu was suspended during %s. Its results from then on are unreliable, so repeat it.",
+                number, phases));
     }
     if (run_clock_note(run) != NULL) {
         add_note(results, json_string(run_clock_note(run)));
@@ -399,12 +429,35 @@ static void add_settings_note(struct results *results) {
     }
 }
 
+static void add_drawn_note(struct results *results) {
+    json_t *drawn = json_object(), *unused;
+    char names[LABEL_BYTES] = "", whole[LABEL_BYTES];
+    const char *name;
+    for (size_t i = 0; i < json_array_size(results->runs); i++) {
+        json_object_update(drawn, drawn_names(json_array_get(results->runs, i), "variables"));
+    }
+    json_object_foreach(drawn, name, unused) {
+        const size_t used = strlen(names);
+        snprintf(names + used, sizeof(names) - used, "%s%s", used > 0 ? ", " : "", name);
+    }
+    if (names[0] != '\0') {
+        plain_text_copy_line(whole, sizeof(whole), names); /* without a truncated character */
+        add_note(
+            results,
+            json_sprintf(
+                "The spread includes the effect of the values that the scenario draws from each seed: %s.",
+                whole));
+    }
+    json_decref(drawn);
+}
+
 struct results results_open(json_t *document, json_t *axes) {
     struct results results = {.document = json_incref(document),
                               .runs = runs_of(document),
                               .points = json_object(),
                               .metrics = json_array(),
                               .notes = json_array()};
+    drawn_mark(results.runs);
     results.axes = axes != NULL ? json_incref(axes) : axes_of(results.runs);
     const size_t count = json_array_size(results.runs);
     const size_t planned = (size_t)json_number(document, "planned", 0);
@@ -422,6 +475,7 @@ struct results results_open(json_t *document, json_t *axes) {
         }
     }
     add_settings_note(&results);
+    add_drawn_note(&results);
     add_cpu_notes(&results);
     return results;
 }
@@ -445,6 +499,7 @@ struct summary summary_of(const json_t *runs, const json_t *metric) {
         if (row != NULL) {
             json_array_append(samples, json_object_get(row, "value"));
             summary.is_cpu_limited |= json_flag(row, "cpu_limited");
+            summary.is_suspended |= json_flag(row, "suspended");
         }
     }
     double *values = report_sorted(samples);

@@ -3,6 +3,7 @@
  * A run is the JSON object that record.c builds; docs/benchmarking.md lists its fields. An axis is
  * a parameter in which runs differ, and a point is the set of runs that agree on every axis. The
  * clock, the build and the machine count as parameters, so that unlike runs are never averaged.
+ * What a scenario draws from its seed is not an axis: see drawn.h.
  * Duplicates and the failed runs of a sweep are kept, but belong to no point. */
 #ifndef BENCH_CLUSTER_RESULTS_RESULTS_H
 #define BENCH_CLUSTER_RESULTS_RESULTS_H
@@ -23,7 +24,8 @@ struct results {
     json_t *notes;   /* sentences that qualify the results */
 };
 
-/* Borrows both arguments. If `axes` is NULL, they are derived from the runs. */
+/* Borrows both arguments, and calls drawn_mark on the runs. If `axes` is NULL, they are derived
+ * from the runs. */
 struct results results_open(json_t *document, json_t *axes);
 void results_close(struct results *results);
 
@@ -41,13 +43,16 @@ json_t *runs_setting_rows(const json_t *runs);
 json_t *run_variables(const json_t *run);
 /* Stores `value`, which is borrowed, under the variable's qualified name. */
 void variable_put(json_t *object, const char *name, json_t *value);
-/* The value of an option, setting or variable, or "default" if the run does not record it. */
+/* The value of an option, setting or variable. It is "default" if the run does not record it, and
+ * "drawn" if it depends on the seed. */
 const char *run_parameter(const json_t *run, const char *name);
 /* Writes "nodes=100, FOR=3", omitting the axis `except`, which may be NULL. Returns `label`. */
 const char *run_label(const json_t *run, json_t *axes, const char *except, char label[LABEL_BYTES]);
 /* Writes "bootstrap (2.0 s), kill (0.5 s)", or "" if the CPUs limited none of the phases
  * that mostly lie after `from_s`. */
 const char *run_limited_phases(const json_t *run, double from_s, char text[LABEL_BYTES]);
+/* The same for all phases in which the run was suspended. */
+const char *run_suspended_phases(const json_t *run, char text[LABEL_BYTES]);
 /* The row with the name and the unit of `metric`, or NULL if the run has no value for it. */
 const json_t *run_row(const json_t *run, const json_t *metric);
 
@@ -55,7 +60,7 @@ const json_t *run_row(const json_t *run, const json_t *metric);
 struct summary {
     size_t count; /* 0: not measured */
     double median, least, most;
-    bool is_cpu_limited; /* in any of the runs */
+    bool is_cpu_limited, is_suspended; /* in any of the runs */
 };
 struct summary summary_of(const json_t *runs, const json_t *metric);
 

@@ -1,6 +1,7 @@
 /* bench/cluster/results/run_report.c - one run as text: a line for the setup, and then the main
  * results, or those that --metric selects. See formats.h. */
 #include "bench/cluster/results/formats.h"
+#include "bench/cluster/results/printable.h"
 #include "bench/cluster/results/request.h"
 #include "bench/cluster/results/wording.h"
 #include "bench/common/columns.h"
@@ -123,7 +124,10 @@ static json_t *cells_of(const json_t *run, const struct line *line, const json_t
     if (results_request.metric != NULL && json_flag(row, "cpu_limited")) {
         remark_add(remarks, "CPU-limited", "");
     }
-    return json_pack("[sss]", line->label, value, remarks);
+    if (json_flag(row, "suspended")) {
+        remark_add(remarks, "suspended", "");
+    }
+    return json_pack("[sss]", printable(line->label), printable(value), printable(remarks));
 }
 
 static json_t *main_results(const json_t *run) {
@@ -165,14 +169,14 @@ static void setup_write(FILE *out, const json_t *run) {
     const double loss_percent = row_value(row_named(run, "setting: packets lost"));
     const double busy = row_value(row_named(run, "setting: busy processes"));
     if (json_is_object(scenario)) {
-        fprintf(out, "%s, seed %s: ", json_text(scenario, "scenario", "scenario"),
-                run_parameter(scenario, "seed"));
+        fprintf(out, "%s, seed %s: ", printable(json_text(scenario, "scenario", "scenario")),
+                printable(run_parameter(scenario, "seed")));
     }
     if (strcmp(json_text(run, "clock", "real"), "simulated") == 0) {
-        fprintf(out, "%s simulated nodes\n", run_parameter(run, "nodes"));
+        fprintf(out, "%s simulated nodes\n", printable(run_parameter(run, "nodes")));
         return;
     }
-    fprintf(out, "%s real nodes", run_parameter(run, "nodes"));
+    fprintf(out, "%s real nodes", printable(run_parameter(run, "nodes")));
     if (processes > 0) {
         fprintf(out, " in %.0f process%s", processes, processes > 1 ? "es" : "");
     }
@@ -182,7 +186,7 @@ static void setup_write(FILE *out, const json_t *run) {
     if (busy > 0) {
         fprintf(out, ", %.0f busy loops", busy);
     }
-    fprintf(out, "; %s\n", json_text(run, "machine", "unknown machine"));
+    fprintf(out, "; %s\n", printable(json_text(run, "machine", "unknown machine")));
 }
 
 void run_report_write(FILE *out, const struct results *results) {

@@ -1,11 +1,12 @@
 /* bench/cluster/results/table.c - sweeps and comparisons as text. See formats.h. */
 #include "bench/cluster/results/formats.h"
+#include "bench/cluster/results/printable.h"
 #include "bench/cluster/results/wording.h"
 #include "bench/common/quantity.h"
 #include <math.h>
 #include <string.h>
 
-enum { CELL_BYTES = 3 * QUANTITY_BYTES, CELL_WIDTH = 36, LINE_WIDTH = 100, SPREAD_RUNS_MIN = 3 };
+enum { CELL_BYTES = 4 * QUANTITY_BYTES, CELL_WIDTH = 36, LINE_WIDTH = 100, SPREAD_RUNS_MIN = 3 };
 
 static const char legend[] = "Values are medians, followed by the range and the number of runs. "
                              "--all shows every result.\n";
@@ -19,14 +20,15 @@ static const char *cell_text(struct summary summary, const json_t *metric, char 
     quantity_text(unit.factor * summary.median, unit.name, median);
     quantity_range(unit.factor * summary.median, unit.factor * summary.least,
                    unit.factor * summary.most, unit.name, range);
-    snprintf(cell, CELL_BYTES, "%s (%s%sn=%zu)%s", median, range, range[0] != '\0' ? ", " : "",
-             summary.count, summary.is_cpu_limited ? " CPU-limited" : "");
-    return cell;
+    snprintf(cell, CELL_BYTES, "%s (%s%sn=%zu)%s%s", median, range, range[0] != '\0' ? ", " : "",
+             summary.count, summary.is_cpu_limited ? " CPU-limited" : "",
+             summary.is_suspended ? " suspended" : "");
+    return printable(cell);
 }
 
 static void heading_write(FILE *out, const json_t *metric) {
     char label[ROW_LABEL_BYTES];
-    fprintf(out, "%s\n", wording_label(metric, label));
+    fprintf(out, "%s\n", printable(wording_label(metric, label)));
 }
 
 static int labels_width(json_t *points) {
@@ -34,7 +36,8 @@ static int labels_width(json_t *points) {
     json_t *runs;
     size_t width = 0;
     json_object_foreach(points, label, runs) {
-        width = strlen(label) > width ? strlen(label) : width;
+        const size_t length = strlen(printable(label));
+        width = length > width ? length : width;
     }
     return (int)width;
 }
@@ -52,7 +55,7 @@ static void paragraph_write(FILE *out, const char *text) {
 void table_write_notes(FILE *out, const struct results *results) {
     for (size_t i = 0; i < json_array_size(results->notes); i++) {
         fputs(i == 0 ? "\n" : "", out);
-        paragraph_write(out, json_string_value(json_array_get(results->notes, i)));
+        paragraph_write(out, printable(json_string_value(json_array_get(results->notes, i))));
     }
 }
 
@@ -65,7 +68,7 @@ void table_write(FILE *out, const struct results *results) {
     json_array_foreach(selected, i, metric) {
         heading_write(out, metric);
         json_object_foreach(results->points, label, runs) {
-            fprintf(out, "  %-*s  %s\n", width, label,
+            fprintf(out, "  %-*s  %s\n", width, printable(label),
                     cell_text(summary_of(runs, metric), metric, cell));
         }
     }
@@ -89,7 +92,9 @@ static void change_write(FILE *out, struct summary first, struct summary second,
     } else {
         fprintf(out, "%+g", factor * change);
     }
-    if (first.count < SPREAD_RUNS_MIN || second.count < SPREAD_RUNS_MIN) {
+    if (first.is_suspended || second.is_suspended) {
+        fputs(", not judged because a run was suspended", out);
+    } else if (first.count < SPREAD_RUNS_MIN || second.count < SPREAD_RUNS_MIN) {
         fputs(", too few runs to judge", out);
     } else if (first.most < second.least || second.most < first.least) {
         fputs(", beyond the spread", out);
@@ -128,8 +133,8 @@ void table_write_comparison(FILE *out, const struct results *first, const struct
     json_object_update(points, second->points);
     const int width = labels_width(points);
     fprintf(out, "  %-*s  %-*s  %-*s  change\n", width, "", CELL_WIDTH,
-            run_parameter(json_array_get(first->runs, 0), "file"), CELL_WIDTH,
-            run_parameter(json_array_get(second->runs, 0), "file"));
+            printable(run_parameter(json_array_get(first->runs, 0), "file")), CELL_WIDTH,
+            printable(run_parameter(json_array_get(second->runs, 0), "file")));
     json_array_foreach(selected, i, metric) {
         const char *name = json_text(metric, "name", "");
         if (json_find_named(selected, name) != metric) {
@@ -139,7 +144,7 @@ void table_write_comparison(FILE *out, const struct results *first, const struct
         json_object_foreach(points, label, unused) {
             const json_t *const runs[2] = {json_object_get(first->points, label),
                                            json_object_get(second->points, label)};
-            fprintf(out, "  %-*s  ", width, label);
+            fprintf(out, "  %-*s  ", width, printable(label));
             pair_write(out, runs, name);
         }
     }

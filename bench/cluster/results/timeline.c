@@ -242,12 +242,13 @@ static const char *time_title(const struct timeline *timeline) {
 static double header_draw(const struct timeline *timeline) {
     const json_t *run = timeline->run;
     FILE *out = timeline->plot.out;
-    char text[2 * LABEL_BYTES], label[LABEL_BYTES], limited[LABEL_BYTES];
+    char text[2 * LABEL_BYTES], label[LABEL_BYTES], limited[LABEL_BYTES], suspended[LABEL_BYTES];
     json_t *given = json_copy(json_object_get(run, "parameters"));
     json_object_del(given, "nodes");
     json_object_del(given, "scenario");
     const bool is_limited = run_limited_phases(run, timeline->origin_s, limited)[0] != '\0';
-    const int lines = (json_object_size(given) > 0) + is_limited;
+    const bool is_suspended = run_suspended_phases(run, suspended)[0] != '\0';
+    const int lines = (json_object_size(given) > 0) + is_limited + is_suspended;
     double y = HEADER - 10;
     snprintf(text, sizeof(text), "%s on %s real nodes%s",
              json_text(timeline->scenario, "scenario", "Cluster benchmark"),
@@ -264,6 +265,11 @@ static double header_draw(const struct timeline *timeline) {
     }
     if (is_limited) {
         snprintf(text, sizeof(text), "Limited by the CPUs during: %s", limited);
+        y += LINE;
+        chart_text(out, LEFT, y, TEXT_WARNING, text);
+    }
+    if (is_suspended) {
+        snprintf(text, sizeof(text), "Suspended during: %s", suspended);
         chart_text(out, LEFT, y + LINE, TEXT_WARNING, text);
     }
     json_decref(given);
