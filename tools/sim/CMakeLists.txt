@@ -54,9 +54,23 @@ add_library(sim_runs STATIC report/broadcast_measures.c report/impact_measures.c
     report/copy_measures.c report/epoch_measures.c report/timeline_gather.c report/chart.c report/timeline_svg.c report/timeline_text.c ${catalog})
 target_link_libraries(sim_runs PUBLIC sim sim_checkers impact PkgConfig::JANSSON)
 
-add_executable(henge_sim command.c henge_sim.c signals.c)
+# Histories of maintenance. They run whole nodes, which load and save henged's lists of members.
+set(admin_sources common/clock.c common/json_tools.c common/utf8.c events/former_members.c
+    events/known_members.c support/log.c)
+list(TRANSFORM admin_sources PREPEND ${PROJECT_SOURCE_DIR}/admin/)
+add_library(sim_history STATIC
+    history/directed.c history/history.c history/random_shape.c
+    history/operator/episodes.c history/operator/maintenance.c
+    history/judge/checks.c history/judge/judge.c
+    history/cluster/actions.c history/cluster/cluster.c history/cluster/findings.c
+    history/fleet/directories.c history/fleet/fleet.c history/fleet/inspection.c
+    history/fleet/member_files.c
+    ${admin_sources})
+target_link_libraries(sim_history PUBLIC sim runtime simulation PkgConfig::JANSSON)
+
+add_executable(henge_sim command.c command_history.c henge_sim.c signals.c)
 set_target_properties(henge_sim PROPERTIES OUTPUT_NAME henge-sim HENGE_USES_LTO ON
     RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tools)
 target_compile_definitions(henge_sim PRIVATE HENGE_VERSION="${PROJECT_VERSION}")
-target_link_libraries(henge_sim PRIVATE sim_runs)
+target_link_libraries(henge_sim PRIVATE sim_runs sim_history)
 install(TARGETS henge_sim RUNTIME COMPONENT benchmarks)

@@ -119,8 +119,7 @@ static int report(const struct command *command, const struct report_head *head,
     return result->violations_count > 0 ? SIM_EXIT_VIOLATION : SIM_EXIT_OK;
 }
 
-/* Said should an assertion end the program. */
-static void prepare_last_words(const struct command *command, uint64_t seed) {
+void command_prepare_last_words(const struct command *command, uint64_t seed) {
     static char *words;
     char *before = words;
     char *replay = command_replay(command, seed);
@@ -183,7 +182,7 @@ static int run_seeds(const struct command *command, struct scenario *scenario,
     for (uint64_t i = 0; i < command->seeds && worst != SIM_EXIT_ERROR && signals_noted() == 0;
          i++) {
         int code = SIM_EXIT_OK;
-        prepare_last_words(command, command->seed + i);
+        command_prepare_last_words(command, command->seed + i);
         if (!command_scenario(command, command->seed + i, scenario)) {
             code = fail("%s", scenario->reason);
         } else if (command->is_showing) {

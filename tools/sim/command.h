@@ -18,6 +18,7 @@ struct command {
     const struct profile *profile;
     const char *scenario, *timeline;
     bool is_swarm, is_settling, is_unchecked, is_json, is_showing;
+    bool is_history, has_logs;
     /* --set and --var, in command. */
     struct command_pair {
         const char *text; /* NAME=VALUE */
@@ -31,7 +32,10 @@ struct command {
 bool command_scenario(const struct command *command, uint64_t seed, struct scenario *scenario);
 /* The command line that repeats one seed, as a shell reads it; for free(). */
 char *command_replay(const struct command *command, uint64_t seed);
-/* Returns an exit code. */
+/* Has the seed and that command printed if an assertion ends the program. */
+void command_prepare_last_words(const struct command *command, uint64_t seed);
+/* These return an exit code. */
 int command_run(const struct command *command);
+int command_run_histories(const struct command *command);
 
 #endif

@@ -1,6 +1,7 @@
 /* tools/sim/henge_sim.c - the program henge-sim, called as `henge sim`: options, and what to do. */
 #include "tools/sim/command.h"
 #include "tools/sim/catalog.h"
+#include "tools/sim/history/cluster/cluster.h"
 #include <argp.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -22,7 +23,9 @@ enum {
     OPTION_ACTIONS,
     OPTION_SETTLE,
     OPTION_SHRINK,
-    OPTION_NO_CHECKS
+    OPTION_NO_CHECKS,
+    OPTION_HISTORY,
+    OPTION_LOGS
 };
 
 static const struct argp_option options[] = {
@@ -39,6 +42,11 @@ static const struct argp_option options[] = {
      "Generate the cluster size, network and faults from the seed, then heal all faults and "
      "require convergence",
      0},
+    {"history", OPTION_HISTORY, NULL, 0,
+     "Generate hours or days of maintenance and faults from the seed, and require that the cluster "
+     "ends up healthy",
+     0},
+    {"logs", OPTION_LOGS, NULL, 0, "With --history, also print the nodes' logs", 0},
     {"settle", OPTION_SETTLE, NULL, 0,
      "After the scenario, heal all faults and require timely "
      "convergence",
@@ -71,6 +79,7 @@ static const char doc[] =
     "  henge sim --scenario ten-crashes --nodes 1000 --profile lifeguard\n"
     "  henge sim --scenario my.sim --var C=8 --json\n"
     "  henge sim --swarm --seeds 200\n"
+    "  henge sim --history --seeds 100\n"
     "  henge sim --scenario flip-flop --nodes 60 --timeline flip.svg\n\n"
     "Exit codes: 0 no violation; 1 a violation (the output starts with the seed and a command "
     "that replays it); 2 invalid usage, invalid scenario or out of memory; 130 or 143 interrupted "
@@ -124,6 +133,10 @@ static bool parse_flag(struct command *command, int key) {
     switch (key) {
     case OPTION_SWARM:
         return command->is_swarm = true;
+    case OPTION_HISTORY:
+        return command->is_history = true;
+    case OPTION_LOGS:
+        return command->has_logs = true;
     case OPTION_SETTLE:
         return command->is_settling = true;
     case OPTION_NO_CHECKS:
@@ -134,6 +147,50 @@ static bool parse_flag(struct command *command, int key) {
         return command->is_showing = true;
     default:
         return false;
+    }
+}
+
+static void check_history_options(struct argp_state *state, const struct command *command) {
+    bool has_variables = false;
+    for (size_t i = 0; i < command->pairs_count; i++) {
+        has_variables |= command->pairs[i].is_variable;
+    }
+    if (command->is_swarm || command->is_settling || command->is_unchecked || command->is_showing ||
+        command->timeline != NULL || (command->fixed & SCENARIO_FIXED_PROFILE) || has_variables) {
+        argp_error(state, "--history cannot be combined with --swarm, --settle, --no-checks, "
+                          "--actions, --timeline, --profile or --var");
+    }
+    if (command->scenario != NULL && (command->nodes != 0 || command->duration_ns != 0)) {
+        argp_error(state, "a named history cannot be combined with --nodes or --duration");
+    }
+    if (command->nodes == 1 || command->nodes > CLUSTER_MEMBERS_MAX) {
+        argp_error(state, "a history has 2..%d nodes, not %" PRIu32, CLUSTER_MEMBERS_MAX,
+                   command->nodes);
+    }
+    if (command->has_logs && command->is_json) {
+        argp_error(state, "--json and --logs cannot both write to standard output");
+    }
+}
+
+static void check_options(struct argp_state *state, const struct command *command) {
+    if (command->is_history) {
+        check_history_options(state, command);
+    } else if (command->has_logs) {
+        argp_error(state, "--logs requires --history");
+    }
+    if (command->is_swarm && command->scenario != NULL) {
+        argp_error(state, "--swarm generates its own scenario and cannot be combined with "
+                          "--scenario");
+    }
+    if (command->timeline != NULL && command->seeds > 1) {
+        argp_error(state, "--timeline shows a single run and cannot be combined with --seeds");
+    }
+    if (command->timeline != NULL && command->is_showing) {
+        argp_error(state, "--actions does not run the scenario and cannot be combined with "
+                          "--timeline");
+    }
+    if (command->timeline != NULL && command->is_json && strcmp(command->timeline, "-") == 0) {
+        argp_error(state, "--json and --timeline - cannot both write to standard output");
     }
 }
 
@@ -187,20 +244,7 @@ static error_t parse(int key, char *argument, struct argp_state *state) {
         argp_error(state, "unexpected argument \"%s\"", argument);
         return EINVAL;
     case ARGP_KEY_END:
-        if (command->is_swarm && command->scenario != NULL) {
-            argp_error(state, "--swarm generates its own scenario and cannot be combined with "
-                              "--scenario");
-        }
-        if (command->timeline != NULL && command->seeds > 1) {
-            argp_error(state, "--timeline shows a single run and cannot be combined with --seeds");
-        }
-        if (command->timeline != NULL && command->is_showing) {
-            argp_error(state, "--actions does not run the scenario and cannot be combined with "
-                              "--timeline");
-        }
-        if (command->timeline != NULL && command->is_json && strcmp(command->timeline, "-") == 0) {
-            argp_error(state, "--json and --timeline - cannot both write to standard output");
-        }
+        check_options(state, command);
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -221,7 +265,7 @@ int main(int argc, char **argv) {
         fputs("henge-sim: cannot write to standard output\n", stderr);
         return SIM_EXIT_ERROR;
     }
-    int code = command_run(&command);
+    int code = command.is_history ? command_run_histories(&command) : command_run(&command);
     if (fflush(stdout) != 0 || ferror(stdout)) {
         fprintf(stderr, "henge-sim: cannot write the output: %s\n", strerror(errno));
         return SIM_EXIT_ERROR;

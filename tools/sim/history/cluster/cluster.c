@@ -1,0 +1,160 @@
+/* tools/sim/history/cluster/cluster.c - see cluster.h. */
+#include "tools/sim/history/cluster/cluster.h"
+#include "base/assert.h"
+#include "base/clock.h"
+#include "base/hash.h"
+#include "tools/sim/engine/sim_memory.h"
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+enum { SEED_OPERATOR = 1, SEED_FLEET };
+
+static const struct {
+    const char *prefix, *role;
+} roles[ROLES] = {[ROLE_PLAIN] = {"n", ""},
+                  [ROLE_DB] = {"db", "db"},
+                  [ROLE_WEB] = {"web", "web"},
+                  [ROLE_ROUTER] = {"router", ""}};
+
+static void set_text(struct henge_config *config, const char *key, const char *value) {
+    const enum henge_status status = henge_config_set(config, key, value, NULL, 0);
+    ASSERT(status == HENGE_OK);
+}
+
+static void set_number(struct henge_config *config, const char *key, uint64_t value) {
+    char text[24];
+    snprintf(text, sizeof(text), "%" PRIu64, value);
+    set_text(config, key, text);
+}
+
+void cluster_configure(const struct cluster_shape *shape, struct henge_config *config) {
+    const uint64_t period_ms = shape->period_ms;
+    henge_config_init(config, HENGE_PRESET_LAN);
+    config->threads = 0;
+    config->insecure = true;
+    config->nodes_max = 1;
+    config->readers_max = 8;
+    config->receive_buffers = 128;
+    config->members_max = CLUSTER_SERVERS_MAX;
+    config->vnodes = shape->is_storage ? 32 : 4; /* few tokens would forbid most removals */
+    set_number(config, "probe.period_ms", period_ms);
+    set_number(config, "dead_shown_s", DEAD_SHOWN_PERIODS * period_ms / 1000);
+    set_number(config, "health.dead_warning_s", DEAD_WARNING_PERIODS * period_ms / 1000);
+    if (shape->members[ROLE_DB] > 0) {
+        set_text(config, "ring.roles", "db");
+    }
+    if (shape->is_storage) {
+        set_text(config, "ring.policy", "storage");
+        set_number(config, "suspicion.tolerance_ms", TOLERANCE_PERIODS * period_ms);
+        set_number(config, "ring.removal_delay_ms", REMOVAL_DELAY_PERIODS * period_ms);
+    }
+    if (shape->forgets_dead) {
+        char text[24];
+        snprintf(text, sizeof(text), "%" PRIu64, FORGET_PERIODS * period_ms);
+        /* A library without the setting fails with FINDING_CACHE_STUCK. */
+        (void)!henge_config_set(config, "ring.forget_dead_ms", text, NULL, 0);
+    }
+}
+
+struct cluster *cluster_create(const struct cluster_shape *shape, const struct henge_config *config,
+                               uint64_t seed, FILE *story, FILE *log) {
+    struct cluster *cluster = sim_zeroed(1, sizeof(*cluster));
+    cluster->shape = *shape;
+    cluster->random = random_of_seed(hash64_pair(seed, SEED_OPERATOR));
+    cluster->story = story;
+    fleet_init(&cluster->fleet, config, hash64_pair(seed, SEED_FLEET), log);
+    if (shape->has_data_dirs) {
+        directory_create_root(cluster->root);
+    }
+    return cluster;
+}
+
+void cluster_destroy(struct cluster *cluster) {
+    fleet_deinit(&cluster->fleet);
+    if (cluster->shape.has_data_dirs) {
+        directory_remove(cluster->root);
+    }
+    for (uint32_t i = 0; i < cluster->servers_count; i++) {
+        free(cluster->servers[i]);
+    }
+    free(cluster);
+}
+
+struct server *cluster_add(struct cluster *cluster, enum role role, const char *zone) {
+    ASSERT(cluster->servers_count < CLUSTER_SERVERS_MAX);
+    struct server *server = sim_zeroed(1, sizeof(*server));
+    struct machine *machine = &server->machine;
+    server->role = role;
+    snprintf(machine->name, sizeof(machine->name), "%s%u", roles[role].prefix,
+             cluster->servers_count);
+    machine->label = "ours";
+    machine->role = roles[role].role;
+    machine->zone = zone;
+    machine->weight = server_is_owner(server);
+    if (cluster->shape.has_data_dirs) {
+        snprintf(machine->data_dir, sizeof(machine->data_dir), "%s/%u", cluster->root,
+                 cluster->servers_count);
+        directory_clear(machine->data_dir);
+    }
+    machine_connect(&cluster->fleet, machine);
+    cluster->servers[cluster->servers_count++] = server;
+    return server;
+}
+
+void cluster_wait_ms(struct cluster *cluster, uint64_t ms) {
+    fleet_run(&cluster->fleet, ms * NS_PER_MS);
+}
+
+void cluster_wait(struct cluster *cluster, uint32_t periods) {
+    cluster_wait_ms(cluster, (uint64_t)periods * cluster->shape.period_ms);
+}
+
+void cluster_note(const struct cluster *cluster, const char *format, ...) {
+    va_list arguments;
+    if (cluster->story == NULL) {
+        return;
+    }
+    fleet_print_time(&cluster->fleet, cluster->story);
+    fputs("  ", cluster->story);
+    va_start(arguments, format);
+    vfprintf(cluster->story, format, arguments);
+    va_end(arguments);
+    fputc('\n', cluster->story);
+    fflush(cluster->story); /* an assertion may follow */
+}
+
+static bool runs_on(const struct server *server, uint32_t side) {
+    return server->fate == FATE_MEMBER && server->machine.state == MACHINE_RUNNING &&
+           server->machine.side == side;
+}
+
+struct servers cluster_side(const struct cluster *cluster, uint32_t side) {
+    struct servers found = {.count = 0};
+    for (uint32_t i = 0; i < cluster->servers_count; i++) {
+        if (runs_on(cluster->servers[i], side)) {
+            found.all[found.count++] = cluster->servers[i];
+        }
+    }
+    return found;
+}
+
+uint32_t cluster_count(const struct cluster *cluster, enum fate fate) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < cluster->servers_count; i++) {
+        count += cluster->servers[i]->fate == fate;
+    }
+    return count;
+}
+
+/* Assumes the worst: that no dead owner has been replaced unless it must have been. */
+bool cluster_keeps_majority(const struct cluster *cluster, uint32_t leaving, uint32_t dying) {
+    uint32_t present = 0, absent = 0;
+    for (uint32_t i = 0; i < cluster->servers_count; i++) {
+        const struct server *server = cluster->servers[i];
+        if (server_is_owner(server) && server->fate <= FATE_LOST) {
+            *(runs_on(server, 0) ? &present : &absent) += 1;
+        }
+    }
+    return present > absent + leaving + 2 * dying;
+}

@@ -1,0 +1,101 @@
+/* tools/sim/history/cluster/cluster.h - the cluster of one history, and the truth about it: what
+ * the operator has done with each server. The actions write this record, and the judge compares the
+ * nodes with it.
+ *
+ * Times are in probe periods, and the nodes' timers are set in proportion. A history with a long
+ * period thus covers days for the price of an hour. One thread. */
+#ifndef TOOLS_SIM_HISTORY_CLUSTER_CLUSTER_H
+#define TOOLS_SIM_HISTORY_CLUSTER_CLUSTER_H
+
+#include "base/random.h"
+#include "tools/sim/history/cluster/findings.h"
+#include "tools/sim/history/fleet/directories.h"
+#include "tools/sim/history/fleet/fleet.h"
+
+enum { CLUSTER_MEMBERS_MAX = 30, CLUSTER_SERVERS_MAX = 2048 };
+
+/* The nodes' timers, in periods. */
+enum {
+    TOLERANCE_PERIODS = 5, /* with the storage policy, like the next one */
+    REMOVAL_DELAY_PERIODS = 100,
+    DEAD_SHOWN_PERIODS = 60,
+    DEAD_WARNING_PERIODS = 60,
+    FORGET_PERIODS = 200
+};
+
+enum role { ROLE_PLAIN, ROLE_DB, ROLE_WEB, ROLE_ROUTER, ROLES };
+
+enum fate {
+    FATE_MEMBER,   /* it runs, or is only being restarted */
+    FATE_AWAY,     /* it has crashed, and may return with its disk */
+    FATE_LOST,     /* it will not return, and the cluster may need an eviction to forget it */
+    FATE_REPLACED, /* it will not return, and the cluster must get over that by itself */
+    FATE_DEPARTED, /* it has left, or the cluster has got over it: it must never count again */
+    FATE_FOREIGN   /* it belongs to another cluster */
+};
+
+struct server {
+    struct machine machine;
+    enum role role;
+    enum fate fate;
+    bool has_backup;
+    bool may_be_dropped; /* it is dead, and needs no further substitute to stop counting */
+};
+
+struct cluster_shape {
+    uint32_t members[ROLES]; /* at the start */
+    uint32_t zones;          /* 0 or 3 */
+    uint32_t seeds;
+    uint32_t period_ms;
+    bool is_storage;
+    bool has_data_dirs;
+    bool forgets_dead; /* ring.forget_dead_ms */
+};
+
+struct cluster {
+    struct cluster_shape shape;
+    struct fleet fleet;
+    struct random random; /* the operator's */
+    FILE *story;          /* receives what happens; may be NULL */
+    char root[DIRECTORY_ROOT_BYTES];
+    struct server *servers[CLUSTER_SERVERS_MAX]; /* all that there have been, oldest first */
+    uint32_t servers_count;
+    uint32_t substitutes[ROLES]; /* at most so many dead owners may still be replaced */
+    struct findings findings;
+};
+
+struct servers {
+    uint32_t count;
+    struct server *all[FLEET_PROCESSES_MAX];
+};
+
+/* The settings that all nodes of such a cluster share. */
+void cluster_configure(const struct cluster_shape *shape, struct henge_config *config);
+/* It has no servers yet. `story` and `log` may be NULL. */
+struct cluster *cluster_create(const struct cluster_shape *shape, const struct henge_config *config,
+                               uint64_t seed, FILE *story, FILE *log);
+void cluster_destroy(struct cluster *cluster);
+/* Returns a machine with a new name and address, which is off. */
+struct server *cluster_add(struct cluster *cluster, enum role role, const char *zone);
+
+void cluster_wait(struct cluster *cluster, uint32_t periods);
+void cluster_wait_ms(struct cluster *cluster, uint64_t ms);
+__attribute__((format(printf, 2, 3))) void cluster_note(const struct cluster *cluster,
+                                                        const char *format, ...);
+
+/* The members that run on this side, oldest first. Side 0 is the operator's. */
+struct servers cluster_side(const struct cluster *cluster, uint32_t side);
+uint32_t cluster_count(const struct cluster *cluster, enum fate fate);
+/* Whether side 0 has a majority for certain, even after `leaving` of its owners have left and
+ * `dying` more have died. */
+bool cluster_keeps_majority(const struct cluster *cluster, uint32_t leaving, uint32_t dying);
+
+static inline bool server_is_owner(const struct server *server) {
+    return server->role != ROLE_ROUTER;
+}
+
+static inline bool server_is_dead(const struct server *server) {
+    return server->fate == FATE_AWAY || server->fate == FATE_LOST || server->fate == FATE_REPLACED;
+}
+
+#endif

@@ -1,0 +1,37 @@
+/* tools/sim/history/cluster/findings.h - the kinds of lasting wrong state of a history. */
+#ifndef TOOLS_SIM_HISTORY_CLUSTER_FINDINGS_H
+#define TOOLS_SIM_HISTORY_CLUSTER_FINDINGS_H
+
+#include <stdint.h>
+
+enum finding {
+    FINDING_TABLES_DIFFER,
+    FINDING_LISTS_DIFFER,
+    FINDING_RINGS_DIFFER,
+    FINDING_TWO_MAJORITIES,
+    FINDING_DEPARTED_COUNTS,
+    FINDING_FOREIGN_MEMBER,
+    FINDING_OWNER_DROPPED,
+    FINDING_REPLACED_KEPT,
+    FINDING_NEEDS_REMEDY,
+    FINDING_CACHE_STUCK,
+    FINDING_REMEDY_FAILS,
+    FINDING_GROWTH,
+    FINDING_KINDS
+};
+
+enum { FINDING_DETAIL_BYTES = 512 };
+
+struct finding_kind {
+    const char *name, *meaning;
+};
+
+extern const struct finding_kind finding_kinds[FINDING_KINDS];
+
+struct findings {
+    uint32_t mask;                                     /* of 1 << enum finding */
+    enum finding first;                                /* the later ones may be its consequences */
+    char details[FINDING_KINDS][FINDING_DETAIL_BYTES]; /* of each kind's first occurrence */
+};
+
+#endif

@@ -1,0 +1,33 @@
+/* tools/sim/history/fleet/inspection.h - what a history needs to know about a node that the public
+ * API does not show. No other file of a history looks inside a node. Call these between polls. */
+#ifndef TOOLS_SIM_HISTORY_FLEET_INSPECTION_H
+#define TOOLS_SIM_HISTORY_FLEET_INSPECTION_H
+
+#include "henge/henge.h"
+
+/* What a node's list of owners says about one member. */
+enum listing {
+    LISTING_NONE,     /* it does not count toward the majority */
+    LISTING_NEWCOMER, /* it counts, but has no vote yet */
+    LISTING_VOTER,
+    LISTING_REPLACED /* it has lost its vote to a substitute, and counts until it leaves the ring */
+};
+
+struct node_sizes {
+    uint32_t live;    /* members that are ALIVE or SUSPECT, including the node */
+    uint32_t records; /* all members in the table */
+    uint32_t missing; /* entries of the list of owners that are not live */
+};
+
+enum listing inspect_listing(const struct henge_node *node, const char *name);
+bool inspect_is_alive(const struct henge_node *node, const char *name);
+struct node_sizes inspect_sizes(const struct henge_node *node);
+/* Whether a dead owner stays in the ring because the others could not bear its load. */
+bool inspect_is_removal_too_costly(const struct henge_node *node);
+bool inspect_has_left(const struct henge_node *node);
+/* Changes whenever NAME.owners has to be written. */
+uint64_t inspect_saved_digest(const struct henge_node *node);
+/* Asserts the node's invariants. The thorough ones take time in proportion to the members. */
+void inspect_verify(const struct henge_node *node, bool is_thorough);
+
+#endif

@@ -1,0 +1,87 @@
+/* tools/sim/history/history.c - see history.h. */
+#include "tools/sim/history/history.h"
+#include "tools/sim/history/judge/judge.h"
+#include "tools/sim/history/cluster/actions.h"
+#include "tools/sim/history/operator/choices.h"
+#include "tools/sim/history/operator/episodes.h"
+#include <string.h>
+
+enum {
+    REPAIR_PERCENT = 25,
+    /* More names and addresses than any episode uses. */
+    EPISODE_SERVERS_MAX = 8 * CLUSTER_MEMBERS_MAX
+};
+
+static bool apply_settings(const struct history_options *options, struct henge_config *config,
+                           char problem[HENGE_REASON_BYTES]) {
+    for (size_t i = 0; i < options->settings_count; i++) {
+        const char *pair = options->settings[i], *equals = strchr(pair, '=');
+        char key[HENGE_REASON_BYTES];
+        snprintf(key, sizeof(key), "%.*s", (int)(equals - pair), pair);
+        if (henge_config_set(config, key, equals + 1, problem, HENGE_REASON_BYTES) != HENGE_OK) {
+            return false;
+        }
+    }
+    snprintf(config->name, sizeof(config->name), "any");
+    return henge_config_validate(config, problem, HENGE_REASON_BYTES) == HENGE_OK;
+}
+
+static void describe(const struct cluster *cluster) {
+    const struct cluster_shape *shape = &cluster->shape;
+    cluster_note(cluster, "%s policy%s, %s data_dir, %u zones, %u seeds, probe period %u ms",
+                 shape->is_storage ? "storage" : "cache",
+                 shape->forgets_dead ? " that forgets its dead" : "",
+                 shape->has_data_dirs ? "with" : "no", shape->zones, shape->seeds,
+                 shape->period_ms);
+}
+
+static bool has_room(const struct cluster *cluster) {
+    return cluster->servers_count + EPISODE_SERVERS_MAX < CLUSTER_SERVERS_MAX &&
+           cluster->fleet.hosts_count + EPISODE_SERVERS_MAX < FLEET_HOSTS_MAX;
+}
+
+static void run_episodes(struct cluster *cluster, const struct history_options *options,
+                         uint64_t end_ns) {
+    do {
+        episode_run(cluster);
+        judge_review(cluster);
+        if (cluster_count(cluster, FATE_AWAY) + cluster_count(cluster, FATE_LOST) > 0 &&
+            chance(&cluster->random, REPAIR_PERCENT)) {
+            episode_repair(cluster);
+        }
+    } while (cluster->fleet.now_ns < end_ns && has_room(cluster) &&
+             (options->is_stopped == NULL || options->is_stopped() == 0));
+}
+
+bool history_run(const struct history_options *options, struct history_result *result_out) {
+    struct henge_config config;
+    uint64_t duration_ns = 0;
+    const struct cluster_shape shape =
+        options->script != NULL ? options->script->shape
+                                : random_shape(options->seed, options->members, &duration_ns);
+    cluster_configure(&shape, &config);
+    if (!apply_settings(options, &config, result_out->problem)) {
+        return false;
+    }
+    struct cluster *cluster =
+        cluster_create(&shape, &config, options->seed, options->story, options->log);
+    const uint64_t begun_ns = cluster->fleet.now_ns;
+    describe(cluster);
+    act_found(cluster);
+    judge_review(cluster);
+    if (options->script != NULL) {
+        options->script->run(cluster);
+        judge_review(cluster);
+    } else {
+        run_episodes(cluster, options,
+                     begun_ns + (options->duration_ns != 0 ? options->duration_ns : duration_ns));
+    }
+    episode_repair(cluster);
+    judge_growth(cluster);
+    *result_out = (struct history_result){.findings = cluster->findings,
+                                          .duration_ns = cluster->fleet.now_ns - begun_ns,
+                                          .starts = cluster->fleet.starts,
+                                          .trace_hash = cluster->fleet.trace_hash};
+    cluster_destroy(cluster);
+    return true;
+}

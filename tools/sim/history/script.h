@@ -1,0 +1,19 @@
+/* tools/sim/history/script.h - what a history consists of: a cluster, and what happens to it. */
+#ifndef TOOLS_SIM_HISTORY_SCRIPT_H
+#define TOOLS_SIM_HISTORY_SCRIPT_H
+
+#include "tools/sim/history/cluster/cluster.h"
+
+struct script {
+    const char *name;
+    struct cluster_shape shape;
+    void (*run)(struct cluster *cluster); /* starts with a healthy cluster */
+};
+
+/* Each reproduces one way in which maintenance can go wrong. Ends with a NULL name. */
+extern const struct script directed_scripts[];
+
+/* Draws a cluster, with this many members unless that is 0, and how long its history lasts. */
+struct cluster_shape random_shape(uint64_t seed, uint32_t members, uint64_t *duration_ns_out);
+
+#endif
