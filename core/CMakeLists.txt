@@ -12,7 +12,7 @@ henge_room(runtime
         roles/messenger_io.c roles/placement_writer.c roles/role_loop.c roles/store_link.c roles/topology_link.c
         health/condition_epochs.c health/condition_faults.c health/condition_posts.c
         health/application_conditions.c health/condition_readers.c health/condition_view_file.c
-        health/condition_ownership.c health/condition_paths.c
+        health/condition_ownership.c health/condition_paths.c health/condition_transfers.c
         health/condition_inputs.c health/condition_network.c health/condition_rules.c
         health/conditions.c health/down_members.c health/health_report.c health/zone_balance.c
         faults/fault_detector.c faults/link_report.c faults/probe_evidence.c faults/stalls.c

@@ -254,6 +254,23 @@ static json_t *self_summary(const json_t *info) {
     return self;
 }
 
+/* Returns NULL if no member uses transfers. */
+static json_t *transfers_summary(const json_t *info) {
+    static const char prefix[] = "transfers_";
+    const char *key;
+    json_t *value;
+    if (json_number(info, "transfers_members", 0) == 0) {
+        return NULL;
+    }
+    json_t *summary = json_object();
+    json_object_foreach((json_t *)(uintptr_t)info, key, value) {
+        if (strncmp(key, prefix, sizeof(prefix) - 1) == 0) {
+            json_put(summary, key + sizeof(prefix) - 1, json_incref(value));
+        }
+    }
+    return summary;
+}
+
 json_t *health_document(const json_t *info, const json_t *members, const json_t *ring) {
     json_t *document = json_object();
     json_t *counts = counts_create();
@@ -275,6 +292,7 @@ json_t *health_document(const json_t *info, const json_t *members, const json_t 
     json_put(document, "agreement", json_real(json_fraction(info, "agreement", 1)));
     json_put(document, "ring", summary);
     json_put(document, "topology", json_incref(json_object_get(info, "topology")));
+    json_put(document, "transfers", transfers_summary(info));
     json_put(document, "zones", zones);
     versions_put(document, info, members);
     json_put(document, "conditions", conditions);

@@ -18,6 +18,7 @@ static void put_counters(json_t *document, const struct henge_stats *stats) {
         }
     }
     json_put_text(document, "oldest_section_reader", stats->oldest_section_reader);
+    json_put_text(document, "transfers_waiting_for", stats->transfers_waiting_for);
     json_t *memory = json_array();
     for (size_t i = 0; i < sizeof(stats->memory_bytes) / sizeof(stats->memory_bytes[0]); i++) {
         (void)json_array_append_new(memory, json_integer((json_int_t)stats->memory_bytes[i]));

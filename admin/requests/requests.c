@@ -13,6 +13,7 @@
 #include "admin/requests/metrics_text.h"
 #include "admin/requests/node_changes.h"
 #include "admin/requests/stop_request.h"
+#include "admin/requests/transfers_metric.h"
 #include "admin/requests/unreachable_metric.h"
 #include "admin/json/ring_load.h"
 #include "admin/json/ring_plan.h"
@@ -515,6 +516,7 @@ static void metrics_amend(struct henge_admin *admin, const json_t *request, json
     fputs(json_text(reply, "text", ""), out);
     handlers_print_metrics(&admin->handlers, henge_node_name(admin->node), out);
     load_metrics_print(admin->node, out);
+    transfers_metric_print(admin->node, out);
     certificate_metric_print(&admin->certificates, &admin->options->config, out);
     if (admin->application != NULL) {
         own_topology_recheck(&admin->topology);

@@ -66,6 +66,7 @@
     NODE(LINKS_LOSSY, links_lossy, WARNING) \
     NODE(DISKS_SLOW, disks_slow, WARNING) \
     NODE(MEMBERS_SUSPECT, members_suspect, WARNING, UNSTABLE, .log_after_ms = ROUTINE_MS) \
+    NODE(DATA_INCOMPLETE, data_incomplete, WARNING, UNSTABLE, .log_after_ms = ROUTINE_MS) \
     NODE(MEMBERS_DOWN, members_down, WARNING) \
     NODE(REMOVALS_WITHHELD, removals_withheld, WARNING) \
     SERVICE(ZONE_MISMATCH, zone_mismatch, WARNING, BY_TOPOLOGY) \

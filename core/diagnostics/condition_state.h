@@ -24,6 +24,19 @@ struct recent_count {
     uint64_t count, until_ns;
 };
 
+/* condition_transfers.h */
+struct transfer_inputs {
+    bool has_seen_store;          /* in any member's record; otherwise nothing is sampled */
+    uint64_t view_number, due_ns; /* of the last sample, and of the next one */
+    /* The least complete of this node's stores, from core/roles/store_link.c. */
+    bool has_own_store;
+    uint8_t own_percent;
+    char own_blocker[HENGE_NAME_BYTES];
+    /* See the fields transfers_* of struct henge_stats. */
+    counter members, members_incomplete, progress_percent, is_blocked;
+    counter waiting_for[COUNTERS_OF(char[HENGE_NAME_BYTES])];
+};
+
 struct condition_inputs {
     struct membership_counters counters; /* as of the current evaluation */
     struct recent_count members_rejected, rings_rejected, name_challenges;
@@ -46,6 +59,7 @@ struct condition_inputs {
     uint32_t zone_risk_replicas;                /* of that store */
     uint64_t epoch;                             /* of the newest record */
     uint64_t unsynced_epoch, unsynced_since_ns; /* the epoch that the topology service owes */
+    struct transfer_inputs transfers;
 };
 
 struct condition_post {

@@ -5,6 +5,7 @@
 #include "core/health/down_members.h"
 #include "core/node/gossip_drivers.h"
 #include "core/node/rings/ring_policy.h"
+#include "core/node/stores/store_marker.h"
 #include "core/runtime/runtime_internal.h"
 #include "core/health/zone_balance.h"
 #include "membership/state/record_marks.h"
@@ -76,6 +77,7 @@ void condition_inputs_note(struct henge_node *node, const struct member_change *
     if (change->slot == 0) {
         counter_set(&inputs->is_serving, record_is_serving(record));
     }
+    inputs->transfers.has_seen_store |= record_metadata_get(record, STORE_ARRIVED_KEY) != NULL;
     inputs->has_unscanned_changes = true;
     inputs->is_zone_load_stale = true;
     if (node->conditions.active_count > 0) { /* their causes name members */

@@ -8,6 +8,7 @@
 #include "core/health/condition_paths.h"
 #include "core/health/condition_epochs.h"
 #include "core/health/condition_readers.h"
+#include "core/health/condition_transfers.h"
 #include "core/health/condition_view_file.h"
 #include "core/node/rings/view_topology.h"
 #include "core/runtime/runtime_internal.h"

@@ -8,6 +8,7 @@
 #include "core/health/condition_log.h"
 #include "core/health/condition_posts.h"
 #include "core/health/condition_readers.h"
+#include "core/health/condition_transfers.h"
 #include "core/health/down_members.h"
 #include "core/health/health_report.h"
 #include "core/runtime/runtime_internal.h"
@@ -132,6 +133,7 @@ static void update(struct henge_node *node, bool is_thorough, uint64_t now_ns) {
     address_watch_step(&node->address_watch, now_ns);
     condition_inputs_sample(node, now_ns);
     epoch_inputs_sample(node, now_ns);
+    transfer_inputs_sample(node, now_ns);
     condition_posts_take(node);
     gossip_node_sole_member_set(node->gossip, is_sole_member(node));
     const bool has_changed = evaluate(node, now_ns) || conditions->application.has_changed;
@@ -166,7 +168,7 @@ void conditions_step(struct henge_node *node, uint64_t now_ns) {
     }
 }
 
-uint64_t conditions_deadline(const struct henge_node *node) {
+static uint64_t tick_deadline(const struct henge_node *node) {
     const struct conditions *conditions = &node->conditions;
     const struct health_report *report = &conditions->report;
     const bool is_unpublished =
@@ -179,6 +181,13 @@ uint64_t conditions_deadline(const struct henge_node *node) {
     }
     const uint64_t stall_ns = reader_stalled_earliest_ns(node);
     return stall_ns > conditions->tick_ns ? stall_ns : conditions->tick_ns;
+}
+
+uint64_t conditions_deadline(const struct henge_node *node) {
+    /* While events are pending, update returns early, and the node runs again to deliver them. */
+    return time_earlier(tick_deadline(node), node->gossip->events.count > 0
+                                                 ? TIME_NEVER
+                                                 : transfer_inputs_deadline(node));
 }
 
 const char *conditions_routing_fault(const struct henge_node *node) {

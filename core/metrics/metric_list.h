@@ -186,6 +186,17 @@
     X(GAUGE_NO_JSON, topology_lag_keys, counter_get(&topology->lag_keys), \
       "Keys that this member is known to lack while it is 10 s or more behind.")
 
+/* Rendered only while some member has transfers (henge/transfers.h). */
+#define TRANSFERS_METRICS(X) \
+    X(GAUGE, transfers_members, counter_get(&transfers->members), \
+      "Live members that use transfers.") \
+    X(GAUGE, transfers_members_incomplete, counter_get(&transfers->members_incomplete), \
+      "Live owners that lack some of their ranges.") \
+    X(GAUGE, transfers_progress_percent, counter_get(&transfers->progress_percent), \
+      "How much of its ranges the least complete owner has.") \
+    X(FLAG, transfers_is_blocked, counter_get(&transfers->is_blocked), \
+      "1 if keys are unavailable because an owner is waiting for a dead member.")
+
 /* Rendered only for a node that has a replica (henge/replica.h). */
 #define REPLICA_METRICS(X) \
     X(GAUGE_NO_JSON, replica_shards, \

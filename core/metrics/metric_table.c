@@ -41,6 +41,8 @@
     {kind(field), FIELD(field, help), .group = METRICS_TOPOLOGY},
 #define REPLICA(kind, field, source, help)                                                         \
     {kind(field), FIELD(field, help), .group = METRICS_REPLICA},
+#define TRANSFERS(kind, field, source, help)                                                       \
+    {kind(field), FIELD(field, help), .group = METRICS_TRANSFERS},
 
 /* clang-format off */
 static const struct metric_row rows[] = {
@@ -53,6 +55,7 @@ static const struct metric_row rows[] = {
      .metric.help = "1 while the health condition is active. Labels: name and severity."},
     TOPOLOGY_METRICS(TOPOLOGY)
     REPLICA_METRICS(REPLICA)
+    TRANSFERS_METRICS(TRANSFERS)
 };
 /* clang-format on */
 

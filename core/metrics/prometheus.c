@@ -201,6 +201,9 @@ enum henge_status henge_stats_prometheus(const struct henge_node *node, char *te
         if (stats.replica_shards != 0) {
             (void)group_add(&text, METRICS_REPLICA, &stats, node);
         }
+        if (stats.transfers_members != 0) {
+            (void)group_add(&text, METRICS_TRANSFERS, &stats, node);
+        }
     }
     text_out[text.used] = '\0';
     *bytes_out = text.used;

@@ -70,6 +70,7 @@ static void stats_gather(const struct henge_node *node, struct henge_stats *to) 
     const struct io_node_counters *io = &node->io;
     const struct topology_counters *topology = &node->services.topology;
     const struct replica_counters *replica = &node->services.replica;
+    const struct transfer_inputs *transfers = &node->conditions.inputs.transfers;
     const struct membership_counters members = gossip_node_membership(node->gossip);
     const struct detector_counters detector = detector_node_counters(node->detector);
     uint64_t replica_words[COUNTERS_OF(struct henge_replica_stats)];
@@ -81,6 +82,7 @@ static void stats_gather(const struct henge_node *node, struct henge_stats *to) 
     OPTIONAL_METRICS(ASSIGN)
     TOPOLOGY_METRICS(ASSIGN)
     REPLICA_METRICS(ASSIGN)
+    TRANSFERS_METRICS(ASSIGN)
 #undef ASSIGN
 
     /* Fields that are not metrics. */
@@ -88,6 +90,9 @@ static void stats_gather(const struct henge_node *node, struct henge_stats *to) 
     to->view_fingerprint = counter_get(&gossip->view_fingerprint);
     to->generation = counter_get(&gossip->generation);
     to->version = (uint32_t)counter_get(&gossip->version);
+    uint64_t name_words[COUNTERS_OF(char[HENGE_NAME_BYTES])];
+    counters_get(transfers->waiting_for, name_words, sizeof(name_words));
+    memcpy(to->transfers_waiting_for, name_words, sizeof(name_words) - 1);
     for (int tag = 0; tag < HENGE_MEMORY_TAG_COUNT; tag++) {
         to->memory_bytes[tag] = counter_get(&runtime->memory.held_bytes[tag]) +
                                 counter_get(&runtime->maintainer.memory.held_bytes[tag]);

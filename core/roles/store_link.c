@@ -318,12 +318,23 @@ static bool report_stall(struct henge_node *node) {
     return condition_post(node, CONDITION_HANDOFF_STALLED, link != NULL ? &link->stall : NULL);
 }
 
-/* --- Calls --- */
-
-/* The default maps to 0, which keeps a typical marker short. */
-static uint32_t id_of(const char *text, const char *default_text) {
-    return (uint32_t)(hash64_text(text) ^ hash64_text(default_text));
+/* For the condition data_incomplete. */
+static void report_progress(struct henge_node *node) {
+    struct transfer_inputs *inputs = &node->conditions.inputs.transfers;
+    inputs->has_own_store = node->store_links != NULL;
+    inputs->own_percent = 100;
+    inputs->own_blocker[0] = '\0';
+    inputs->view_number = 0; /* sample again */
+    for (const struct store_link *link = node->store_links; link != NULL; link = link->next) {
+        inputs->own_percent =
+            link->percent < inputs->own_percent ? link->percent : inputs->own_percent;
+        if (link->blocker[0] != '\0') {
+            memcpy(inputs->own_blocker, link->blocker, sizeof(link->blocker));
+        }
+    }
 }
+
+/* --- Calls --- */
 
 static bool is_name_taken(const struct henge_node *node, const struct store_link *link) {
     for (const struct store_link *other = node->store_links; other != NULL; other = other->next) {
@@ -355,8 +366,8 @@ static enum henge_status attach(struct henge_node *node, struct store_call *call
     link->tally = -1;
     link->events = call->events;
     link->awaits_data = call->awaits_data;
-    link->role_id = id_of(call->role, "");
-    for (link->name_id = id_of(call->name, STORE_DEFAULT_NAME); is_name_taken(node, link);
+    link->role_id = store_id_of(call->role, "");
+    for (link->name_id = store_id_of(call->name, STORE_DEFAULT_NAME); is_name_taken(node, link);
          link->name_id++) {
         link->has_name_clash = true;
     }
@@ -364,6 +375,7 @@ static enum henge_status attach(struct henge_node *node, struct store_call *call
     link->next = *place;
     *place = link;
     record_rings(node, link);
+    report_progress(node);
     call->link = link;
     return HENGE_OK;
 }
@@ -480,6 +492,7 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         }
         detach(node, call->link);
         report_stall(node);
+        report_progress(node);
         report_zone_risk(node);
         if (node->store_links != NULL) {
             await_data(node);
@@ -500,6 +513,11 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
     case STORE_STALLED:
         call->link->stall = *call->stall;
         status = report_stall(node) ? HENGE_OK : HENGE_NO_MEMORY;
+        break;
+    case STORE_PROGRESS:
+        call->link->percent = call->percent;
+        (void)snprintf(call->link->blocker, sizeof(call->link->blocker), "%s", call->blocker);
+        report_progress(node);
         break;
     }
     role_loop_touch(loop, node->id);

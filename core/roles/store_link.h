@@ -11,21 +11,18 @@
 #define CORE_ROLES_STORE_LINK_H
 
 #include "base/memory.h"
+#include "core/node/stores/store_marker.h"
 #include "henge/conditions.h"
 #include "henge/node.h"
 #include <stdatomic.h>
 
 enum {
-    STORE_LINKS_MAX = 32,   /* per node */
     STORE_RINGS_MAX = 16,   /* ring changes that may wait for a poll */
     STORE_NOTES_MAX = 1024, /* deaths that may wait for a poll, and as many datagrams */
-    STORE_MARKER_BYTES = 48,
-    STORE_ANY_INSTANCE = 0 /* a datagram with this receiver goes to every store of the node */
+    STORE_ANY_INSTANCE = 0  /* a datagram with this receiver goes to every store of the node */
 };
 
-#define STORE_MARKER_PREFIX "henge.store."
 #define STORE_DEFAULT_NAME "transfers"
-#define STORE_ARRIVED_KEY "henge.arrived"
 
 struct member_change;
 struct packet_source;
@@ -100,6 +97,8 @@ struct store_link {
     bool awaits_data;
     double zone_risk;                   /* ring_zone_risk of the last current ring */
     struct henge_condition_state stall; /* see STORE_STALLED */
+    uint8_t percent;                    /* see STORE_PROGRESS */
+    char blocker[HENGE_NAME_BYTES];
 };
 
 enum store_operation {
@@ -109,7 +108,8 @@ enum store_operation {
     STORE_GIVE,
     STORE_ANNOUNCE,
     STORE_AWAIT_DATA,
-    STORE_STALLED
+    STORE_STALLED,
+    STORE_PROGRESS
 };
 
 /* The argument of CONTROL_STORE. */
@@ -146,6 +146,10 @@ struct store_call {
 
     /* STALLED: the texts of handoff_stalled, which are empty if it does not hold. */
     const struct henge_condition_state *stall;
+
+    /* PROGRESS: as in struct marker, but exact, and with the blocker's name or "". */
+    uint8_t percent;
+    const char *blocker;
 };
 
 /* Any thread. The largest body of a datagram. */

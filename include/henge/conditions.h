@@ -44,8 +44,9 @@ struct henge_condition_state {
     const char *name;  /* "no_majority"; static, or for an application's, as durable as the node */
     enum henge_severity severity;
     bool blocks_readiness; /* while it is active, the node should not receive requests */
-    bool blocks_stability; /* while it is active, nodes may disagree about who owns a key */
-    uint64_t since_ms;     /* when it was raised: wall clock, since 1970 */
+    bool
+        blocks_stability; /* while it is active, nodes may disagree on owners, or owners lack data */
+    uint64_t since_ms;    /* when it was raised: wall clock, since 1970 */
     char cause[HENGE_CONDITION_TEXT_BYTES];
     char remedy[HENGE_CONDITION_TEXT_BYTES];
 };

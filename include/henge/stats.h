@@ -153,6 +153,13 @@ struct henge_stats {
     uint64_t members_not_serving, is_serving; /* see henge_node_set_serving */
     uint64_t replica_peer_lag_seconds;
     uint64_t topology_lag_seconds, topology_lag_keys; /* of this member; see henge_roster_member */
+    /* The transfers of the whole cluster (henge/transfers.h). If no live member has any,
+     * transfers_members is 0, and the other fields have no meaning. */
+    uint64_t transfers_members, transfers_members_incomplete;
+    uint64_t transfers_progress_percent, transfers_is_blocked;
+    /* The dead holder if they are blocked, and otherwise the owner that has the least of its data,
+     * or "". It is for display only, since it can be garbled while it changes. */
+    char transfers_waiting_for[HENGE_NAME_BYTES];
 };
 
 /* Fills in as many fields as fit in stats_out->size_bytes, and zeroes any that this library does

@@ -2,5 +2,5 @@
 henge_room(transfers
     SOURCES
         complete.c debts.c exchange.c fetches.c inquiries.c marker.c owners.c ownership.c peer_table.c
-        progress.c ranges.c report.c roster.c state_file.c store_wire.c transfers.c
+        progress.c ranges.c report.c roster.c shortfall.c state_file.c store_wire.c transfers.c
     LINK runtime node base)

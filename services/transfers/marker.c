@@ -1,34 +1,6 @@
 /* services/transfers/marker.c - see marker.h. */
 #include "services/transfers/marker.h"
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-
-void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]) {
-    (void)snprintf(text_out, STORE_MARKER_BYTES,
-                   "%" PRIx32 " %" PRIx32 " %" PRIx32 " %08" PRIx32 " %d", marker->role_id,
-                   marker->name_id, marker->instance, marker->digest, marker->is_clear);
-}
-
-/* Further fields are ignored, so that a later release can add some. */
-static bool marker_read(const char *text, struct marker *marker_out) {
-    uint64_t fields[5];
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
-        char *end;
-        fields[i] = strtoull(text, &end, 16);
-        if (end == text) {
-            return false;
-        }
-        text = end;
-    }
-    *marker_out = (struct marker){.role_id = (uint32_t)fields[0],
-                                  .name_id = (uint32_t)fields[1],
-                                  .instance = (uint32_t)fields[2],
-                                  .digest = (uint32_t)fields[3],
-                                  .is_clear = fields[4] != 0};
-    return marker_out->instance != 0;
-}
 
 static void markers_add(struct markers *markers, const char *text, uint32_t role_id) {
     struct marker *marker = &markers->all[markers->count];

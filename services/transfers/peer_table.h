@@ -123,7 +123,7 @@ static inline bool peer_is_in_a_ring(const struct store_peer *peer) {
 
 /* Returns the digest that its marker will have once it has all of its next ranges. Never 0. */
 static inline uint32_t peer_digest(const struct store_peer *peer) {
-    return (uint32_t)peer->digest[HENGE_RING_NEXT] | 1;
+    return marker_digest_of(peer->digest[HENGE_RING_NEXT]);
 }
 
 /* Returns whether messages can be exchanged with its store. */

@@ -14,6 +14,9 @@
 #define RECHECK_NS (1 * NS_PER_S)
 /* Members stagger their marker changes, at a hundred per second across the cluster. */
 #define ANNOUNCE_NS (10 * NS_PER_MS)
+/* The pause before an announcement that only shows more progress, and the steps that it shows. */
+#define PROGRESS_PAUSE_NS (2 * NS_PER_S)
+enum { PROGRESS_STEP_PERCENT = 10 };
 /* Time for a drained member's last marker to spread before it leaves. */
 #define CLEAR_SPREADS_NS (250 * NS_PER_MS)
 /* Time for the application to carry out a DELETE before the state file forgets the range. */
@@ -194,14 +197,17 @@ static enum henge_status announce(struct henge_transfers *transfers, const struc
         }
         transfers->self->marker = *marker;
         transfers->arrived = arrived;
+        transfers->announced_ns = transfers->now_ns;
     }
     return status;
 }
 
 enum henge_status progress_begin(struct henge_transfers *transfers) {
     const struct store_link *link = transfers->link;
-    const struct marker marker = {
-        .role_id = link->role_id, .name_id = link->name_id, .instance = link->instance};
+    const struct marker marker = {.role_id = link->role_id,
+                                  .name_id = link->name_id,
+                                  .instance = link->instance,
+                                  .replicas = (uint8_t)transfers->replicas};
     return announce(transfers, &marker, 0);
 }
 
@@ -225,6 +231,23 @@ static uint64_t choose(const struct henge_transfers *transfers, uint64_t announc
     return is_due && transfers->owns[HENGE_RING_NEXT].count > 0 ? next : announced;
 }
 
+/* Updates the marker's percent and blocker. Returns whether that alone is worth an announcement. */
+static bool mark_shortfall(const struct henge_transfers *transfers, struct shortfall shortfall,
+                           struct marker *marker) {
+    const struct marker before = *marker;
+    const size_t members = henge_ring_members_count(transfers->rings[HENGE_RING_NEXT]);
+    marker->percent = (uint8_t)(shortfall.percent - shortfall.percent % PROGRESS_STEP_PERCENT);
+    marker->blocker = shortfall.blocker != NULL ? (uint32_t)shortfall.blocker->id : 0;
+    if ((marker->percent == 100) == (before.percent == 100) && marker->blocker == before.blocker) {
+        return marker->percent != before.percent && transfers->now_ns - transfers->announced_ns >=
+                                                        PROGRESS_PAUSE_NS + members * ANNOUNCE_NS;
+    }
+    /* A ring change affects many members together, so it is staggered if the digest reveals it. */
+    const bool is_hidden =
+        before.percent == 100 && (transfers->had.count == 0 || has_next_ranges(transfers));
+    return is_hidden || transfers->now_ns - transfers->changed_ns >= stagger_ns(transfers);
+}
+
 /* Advertises this store's progress. Returns whether the next view will show a change. */
 static bool advertise_progress(struct henge_transfers *transfers, struct outlook *outlook) {
     struct store_peer *self = transfers->self;
@@ -244,9 +267,11 @@ static bool advertise_progress(struct henge_transfers *transfers, struct outlook
                                 (marker.is_clear || (!outlook->is_waiting && transfers->may_fetch));
     marker.is_clear =
         !self->is_in_ring[HENGE_RING_NEXT] && (has_handed_off || transfers->stored.count == 0);
+    const struct shortfall shortfall = shortfall_of(transfers);
+    report_shortfall(transfers, shortfall);
     bool has_advertised = false;
-    if (marker.digest != self->marker.digest || marker.is_clear != self->marker.is_clear ||
-        arrived != transfers->arrived) {
+    if (mark_shortfall(transfers, shortfall, &marker) || marker.digest != self->marker.digest ||
+        marker.is_clear != self->marker.is_clear || arrived != transfers->arrived) {
         has_advertised = announce(transfers, &marker, arrived) == HENGE_OK;
     }
     struct store_call call = {

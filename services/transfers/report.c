@@ -191,6 +191,19 @@ static void report_handoffs(struct henge_transfers *transfers) {
     }
 }
 
+void report_shortfall(struct henge_transfers *transfers, struct shortfall shortfall) {
+    const uint64_t blocker = shortfall.blocker != NULL ? shortfall.blocker->id : 0;
+    struct store_call call = {.operation = STORE_PROGRESS,
+                              .percent = shortfall.percent,
+                              .blocker = shortfall.blocker != NULL ? shortfall.blocker->name : ""};
+    if ((shortfall.percent != transfers->reported_percent ||
+         blocker != transfers->reported_blocker) &&
+        store_call(transfers, &call) == HENGE_OK) {
+        transfers->reported_percent = shortfall.percent;
+        transfers->reported_blocker = blocker;
+    }
+}
+
 void report_step(struct henge_transfers *transfers) {
     report_handoffs(transfers);
     report_majority(transfers);

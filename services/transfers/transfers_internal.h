@@ -24,6 +24,7 @@
  *     exchange.c     messages to and from other stores
  *     complete.c     publishes the complete ranges to other threads
  *     state_file.c   what survives a restart
+ *     shortfall.c    how much of the current ranges is complete
  *     report.c       reports what blocks progress
  *     progress.c     henge_transfers_poll: markers, joins, drains and deletes
  *     transfers.c    the other public functions
@@ -180,6 +181,8 @@ struct henge_transfers {
     uint64_t unserved_ns; /* since when handoffs of incomplete ranges have been due; 0: none is */
     bool serves_all;      /* an owner has fetched a range that this member does not own */
     char stalled_owners[HENGE_NAME_BYTES + 24]; /* as reported to the node */
+    uint8_t reported_percent;                   /* likewise */
+    uint64_t reported_blocker;
 
     /* progress.c */
     bool is_open;           /* henge_transfers_create has succeeded */
@@ -191,6 +194,7 @@ struct henge_transfers {
     uint64_t settled_ns;    /* since when no data has to move; TIME_NEVER: some has to */
     uint64_t views_delayed; /* the node's counter at the last poll */
     uint64_t clear_ns;      /* when the marker began to say is_clear */
+    uint64_t announced_ns;  /* when the marker last changed */
     bool may_fetch, may_delete;
     enum { DRAIN_NONE = 0, DRAIN_DONE, DRAIN_REPORTED } drain;
 };
@@ -290,7 +294,16 @@ bool state_file_load(struct henge_transfers *transfers, bool is_empty);
 /* Writes the file if that is due. */
 void state_file_step(struct henge_transfers *transfers);
 
+/* shortfall.c */
+struct shortfall {
+    uint8_t percent; /* of the ranges in the current ring that are complete; 100 only if all are */
+    const struct store_peer *blocker; /* a dead holder that the others wait for, or NULL */
+};
+struct shortfall shortfall_of(const struct henge_transfers *transfers);
+
 /* report.c */
+/* Passes it to the node, if it has changed. */
+void report_shortfall(struct henge_transfers *transfers, struct shortfall shortfall);
 void report_step(struct henge_transfers *transfers);
 
 /* progress.c */

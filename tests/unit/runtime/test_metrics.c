@@ -44,8 +44,9 @@ Test(metrics, every_row_is_rendered_with_one_header, .timeout = 60) {
         char header[256];
         snprintf(header, sizeof(header), "# HELP %s %s\n", metric->name, metric->help);
         const char *found = strstr(text, header);
-        if (strstr(metric->name, "henge_replica_") != NULL) {
-            cr_expect_null(found, "a node without a replica has %s", header);
+        if (strstr(metric->name, "henge_replica_") != NULL ||
+            strstr(metric->name, "henge_transfers_") != NULL) {
+            cr_expect_null(found, "a node without that service has %s", header);
             continue;
         }
         cr_assert_not_null(found, "missing: %s", header);

@@ -132,7 +132,8 @@ static void run_store(struct model_store *store) {
         if (event.sources_down > store->sources_down_max) {
             store->sources_down_max = event.sources_down;
         }
-        const bool is_stuck = store->is_stuck || is_rejected(store, &event);
+        const bool is_stuck = store->is_stuck || is_rejected(store, &event) ||
+                              (store->awaits_dead_sources && event.sources_down > 0);
         for (int tries = 0; event.type == HENGE_TRANSFER_FETCH && !is_stuck &&
                             henge_transfers_arrived(store->transfers, event.id) != HENGE_OK;
              tries++) {

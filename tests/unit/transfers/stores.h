@@ -12,6 +12,7 @@ struct model_store {
     uint64_t due_ns;
     bool is_stuck; /* its fetches never arrive */
     bool is_drained;
+    bool awaits_dead_sources;  /* fetches with a source that is down never arrive */
     bool avoids_host_0;        /* fetches that list only h0 never arrive */
     bool serves_only_complete; /* other fetches that list only this store never arrive */
     uint32_t fetches, deletes, sources_down_max;

@@ -63,6 +63,22 @@ static void majority_print(const json_t *self, FILE *out) {
             json_flag(self, "has_majority") ? "yes" : "no", absences, absences == 1 ? "" : "s");
 }
 
+static void transfers_print(const json_t *transfers, FILE *out) {
+    const int64_t incomplete = json_number(transfers, "members_incomplete", 0);
+    if (!json_is_object(transfers)) {
+        return;
+    }
+    label_print("transfers", out);
+    if (incomplete == 0) {
+        fputs("every live owner has its data\n", out);
+        return;
+    }
+    fprintf(out, "%" PRId64 " owner%s incomplete; %" PRId64 "%% done; waiting for %s%s\n",
+            incomplete, incomplete == 1 ? "" : "s", json_number(transfers, "progress_percent", 0),
+            json_text(transfers, "waiting_for", "?"),
+            json_flag(transfers, "is_blocked") ? " (blocked)" : "");
+}
+
 /* Primaries can be balanced while replicas are not. */
 static void replicas_print(const json_t *ring, FILE *out) {
     const char *note = json_text(ring, "replica_note", "");
@@ -200,6 +216,7 @@ void show_status(const json_t *document, FILE *out) {
     show_summary(document, out);
     replicas_print(json_object_get(document, "ring"), out);
     majority_print(json_object_get(document, "self"), out);
+    transfers_print(json_object_get(document, "transfers"), out);
     (void)show_topology_summary(json_object_get(document, "topology"), out);
     versions_print(document, out);
     zones_print(json_object_get(document, "zones"), out);

@@ -331,7 +331,7 @@ int verb_wait(int argc, char **argv) {
         {"alive", 'a', "N", 0, "At least N members are alive", 0},
         {"ring-ready", OPTION_RING_READY, NULL, 0, "All live members own their keys", 0},
         {"stable", OPTION_STABLE, NULL, 0,
-         "This node is in the majority, no member is suspected, views and rings agree, no topology change or catch-up is in progress, and nothing has changed for 2 s",
+         "This node is in the majority, no member is suspected, views and rings agree, no topology change or catch-up is in progress, every live owner has its data, and nothing has changed for 2 s",
          0},
         {"s", OPTION_STABLE, NULL, OPTION_HIDDEN, NULL, 0}, /* a released abbreviation */
         {"settled", OPTION_SETTLED, NULL, 0,

@@ -218,6 +218,10 @@ function infoDraw(info) {
   document.title = `${info.name} · henge`;
   const counts = [['alive', info.members_alive], ['suspect', info.members_suspect], ['dead', info.members_down ?? info.members_dead],
     ['left', info.members_left], ['ring', info.ring_fingerprint.slice(0, 8)], ['version', info.henge_version]];
+  if (info.transfers_members > 0) {
+    counts.push(info.transfers_members_incomplete === 0 ? ['transfers', 'complete', 'good']
+      : ['transfers', `${info.transfers_progress_percent}%, waiting for ${info.transfers_waiting_for}`, info.transfers_is_blocked ? 'bad' : 'warn']);
+  }
   pairsDraw($('counts'), counts);
   topologyDraw(info.topology, info.conditions ?? []);
   $('agreement-note').hidden = !info.topology?.change && !info.topology?.catching_up;

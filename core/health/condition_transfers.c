@@ -1,0 +1,219 @@
+/* core/health/condition_transfers.c - see condition_transfers.h. */
+#include "core/health/condition_transfers.h"
+#include "core/health/condition_text.h"
+#include "core/health/down_members.h"
+#include "core/node/stores/store_rings.h"
+#include "core/runtime/runtime_internal.h"
+
+/* The pause after a sample, which keeps its cost constant as the cluster grows. */
+#define PAUSE_NS_PER_MEMBER (100 * NS_PER_US)
+
+/* The rings on which some member has a store. */
+struct used_rings {
+    const struct henge_ring *all[VIEW_RINGS_MAX]; /* NULL: unused */
+};
+
+/* Adds up the owners that lack ranges. */
+struct tally {
+    struct name_list names;
+    const char *slowest; /* the owner that has the least, and how much that is */
+    uint32_t percent;
+    const char *blocked; /* an owner that waits for a dead holder, and that holder */
+    uint32_t blocker;
+    uint32_t stores; /* members that have any */
+};
+
+/* One marker stands for this node's stores: it is exact, and exists even if they are unlisted. */
+static void markers_of(const struct henge_node *node, const struct view_member *member,
+                       struct markers *markers_out) {
+    const struct transfer_inputs *inputs = &node->conditions.inputs.transfers;
+    record_markers(member->record, markers_out);
+    if (member->slot == 0 && inputs->has_own_store) {
+        const bool is_blocked = inputs->own_blocker[0] != '\0';
+        markers_out->count = 1;
+        markers_out->all[0] =
+            (struct marker){.replicas = 1,
+                            .percent = inputs->own_percent,
+                            .blocker = is_blocked ? (uint32_t)hash64_text(inputs->own_blocker) : 0};
+    }
+}
+
+static struct used_rings find_used_rings(const struct henge_view *view) {
+    struct used_rings used = {0};
+    struct markers markers;
+    for (uint32_t i = 0; i < view->count; i++) {
+        const struct view_member *member = view_member_at(view, i);
+        record_markers(member->record, &markers);
+        for (uint32_t k = 0; member->status < HENGE_DEAD && k < markers.count; k++) {
+            const int index = view_ring_index(view, markers.all[k].role_id);
+            if (index >= 0) {
+                used.all[index] = view_ring_at(view, index, HENGE_RING_CURRENT);
+            }
+        }
+    }
+    return used;
+}
+
+static bool is_owner(const struct used_rings *used, uint32_t shown_slot) {
+    for (size_t i = 0; i < VIEW_RINGS_MAX; i++) {
+        if (used->all[i] != NULL && henge_ring_name(used->all[i], shown_slot) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An older release reports only that it has lacked ranges ever since it started or returned. */
+static uint32_t percent_of(const struct marker *marker, const struct record *record) {
+    if (marker->replicas != 0) {
+        return marker->percent;
+    }
+    const bool is_filling = marker->digest == 0 && !marker->is_clear && record->weight > 0 &&
+                            record->ring_state == HENGE_RING_ACTIVE;
+    return is_filling ? 0 : 100;
+}
+
+static void add_member(struct tally *tally, const struct record *record,
+                       const struct markers *markers, bool owns_ranges) {
+    const bool has_store =
+        markers->count > 0 || record_metadata_get(record, STORE_ARRIVED_KEY) != NULL;
+    /* An owner that has yet to open its store has nothing. */
+    uint32_t percent = owns_ranges && !has_store ? 0 : 100;
+    tally->stores += has_store;
+    for (uint32_t i = 0; record->ring_state != HENGE_RING_JOINING && i < markers->count; i++) {
+        const uint32_t own = percent_of(&markers->all[i], record);
+        percent = own < percent ? own : percent;
+        if (markers->all[i].blocker != 0) {
+            tally->blocked = record->name;
+            tally->blocker = markers->all[i].blocker;
+        }
+    }
+    if (percent < 100) {
+        name_list_add(&tally->names, record->name);
+    }
+    if (percent < tally->percent) {
+        tally->percent = percent;
+        tally->slowest = record->name;
+    }
+}
+
+/* A managed topology moves data without the transfers. */
+static struct tally tally_of(const struct henge_node *node) {
+    const struct henge_view *view = view_set_current(&node->gossip->views);
+    struct tally tally = {.slowest = "", .percent = 100};
+    struct markers markers;
+    if (view == NULL || view->topology != NULL) {
+        return tally;
+    }
+    const struct used_rings used = find_used_rings(view);
+    for (uint32_t i = 0; i < view->count; i++) {
+        const struct view_member *member = view_member_at(view, i);
+        if (member->status < HENGE_DEAD) {
+            markers_of(node, member, &markers);
+            add_member(&tally, member->record, &markers,
+                       is_owner(&used, view->view_slots->shown_slots[i]));
+        }
+    }
+    return tally;
+}
+
+/* Returns NULL if this node does not know the member. A store remembers holders for longer. */
+static const char *blocker_name(const struct henge_node *node, uint32_t blocker) {
+    const struct membership *membership = node->gossip->membership;
+    const struct missing_member *down;
+    const char *own = node->conditions.inputs.transfers.own_blocker;
+    if (own[0] != '\0' && (uint32_t)hash64_text(own) == blocker) {
+        return own;
+    }
+    for (uint32_t index = 0; (down = down_members_next(node, &index)) != NULL;) {
+        if ((uint32_t)down->id.name_hash == blocker) {
+            return down->name;
+        }
+    }
+    for (uint32_t slot = 0; slot < membership_slots(membership); slot++) {
+        const struct record *record = membership_member(membership, slot)->record;
+        if (record != NULL && (uint32_t)record->name_hash == blocker) {
+            return record->name;
+        }
+    }
+    return NULL;
+}
+
+static void publish(struct henge_node *node, const struct tally *tally) {
+    struct transfer_inputs *inputs = &node->conditions.inputs.transfers;
+    const char *blocker = tally->blocked != NULL ? blocker_name(node, tally->blocker) : NULL;
+    uint64_t words[COUNTERS_OF(char[HENGE_NAME_BYTES])] = {0};
+    (void)snprintf((char *)words, sizeof(words), "%s", blocker != NULL ? blocker : tally->slowest);
+    counters_set(inputs->waiting_for, words, sizeof(words));
+    counter_set(&inputs->members, tally->stores);
+    counter_set(&inputs->members_incomplete, tally->names.count);
+    counter_set(&inputs->progress_percent, tally->percent);
+    counter_set(&inputs->is_blocked, tally->blocked != NULL);
+}
+
+uint64_t transfer_inputs_deadline(const struct henge_node *node) {
+    const struct transfer_inputs *inputs = &node->conditions.inputs.transfers;
+    const struct henge_view *view = view_set_current(&node->gossip->views);
+    return inputs->has_seen_store && view != NULL && view->number != inputs->view_number
+               ? inputs->due_ns
+               : TIME_NEVER;
+}
+
+void transfer_inputs_sample(struct henge_node *node, uint64_t now_ns) {
+    struct transfer_inputs *inputs = &node->conditions.inputs.transfers;
+    if (now_ns < transfer_inputs_deadline(node)) {
+        return;
+    }
+    const struct henge_view *view = view_set_current(&node->gossip->views);
+    const struct tally tally = tally_of(node);
+    publish(node, &tally);
+    inputs->view_number = view->number;
+    inputs->due_ns = now_ns + PAUSE_NS_PER_MEMBER * view->count;
+    if (tally.names.count > 0) { /* the cause shows the progress */
+        node->conditions.report.conditions.is_current = false;
+    }
+}
+
+bool data_incomplete_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return counter_get(&node->conditions.inputs.transfers.members_incomplete) > 0;
+}
+
+static void describe_blocked(const struct henge_node *node, const struct tally *tally,
+                             struct henge_condition_state *out) {
+    const char *holder = blocker_name(node, tally->blocker);
+    CONDITION_CAUSE(out,
+                    "some keys are unavailable, because %s cannot complete its data without %s, "
+                    "which is down",
+                    tally->blocked, holder != NULL ? holder : "a former owner");
+    if (holder == NULL) {
+        CONDITION_REMEDY(out, "'henge status' on %s names that member; restart it with its data",
+                         tally->blocked);
+        return;
+    }
+    CONDITION_REMEDY(out,
+                     "restart %s with its data, or repair the network; only as a last resort, if "
+                     "it is gone for good, run 'henge evict %s', which gives up the writes that "
+                     "only it has",
+                     holder, holder);
+}
+
+void data_incomplete_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    struct tally tally = tally_of(node);
+    if (tally.blocked != NULL) {
+        describe_blocked(node, &tally, out);
+        return;
+    }
+    if (tally.names.count == 1) {
+        CONDITION_CAUSE(out, "%s has only %u%% of its data, so its other keys lack a replica",
+                        tally.slowest, tally.percent);
+    } else {
+        CONDITION_CAUSE(out, "%u owners lack some of their data: %.170s; %s has the least, %u%%",
+                        tally.names.count, name_list_finish(&tally.names), tally.slowest,
+                        tally.percent);
+    }
+    CONDITION_REMEDY(out,
+                     "wait for the transfers, and stop no member until 'henge topology ok-to-stop' "
+                     "allows it; if they make no progress, check the application and log of %s",
+                     tally.slowest);
+}

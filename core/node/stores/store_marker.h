@@ -1,0 +1,60 @@
+/* core/node/stores/store_marker.h - the metadata pair with which a store (henge/transfers.h)
+ * introduces itself and reports its progress. Any thread.
+ *
+ *     henge.store.NN = ROLE NAME INSTANCE DIGEST CLEAR [REPLICAS PERCENT [BLOCKER]]
+ *
+ * The fields are hexadecimal numbers, and struct marker describes them. Releases up to 0.6.0 write
+ * only the first five, and ignore the others.
+ *
+ * Markers pace joins, drains and restarts. They are never evidence for a DELETE, because a digest
+ * recurs when a ring changes back. */
+#ifndef CORE_NODE_STORES_STORE_MARKER_H
+#define CORE_NODE_STORES_STORE_MARKER_H
+
+#include "base/hash.h"
+#include <stdbool.h>
+
+enum {
+    STORE_LINKS_MAX = 32, /* stores per node */
+    STORE_MARKER_BYTES = 56
+};
+
+#define STORE_MARKER_PREFIX "henge.store."
+#define STORE_ARRIVED_KEY "henge.arrived"
+
+struct record;
+
+struct marker {
+    uint32_t role_id, name_id; /* see store_id_of */
+    uint32_t instance;         /* unique within the process */
+    uint32_t digest; /* of its ranges in the next ring, when it last had all of them; or 0 */
+    bool is_clear;   /* it will own nothing, and the owners have everything that it stores */
+
+    uint8_t replicas; /* 0: an older release, which reports neither of the next two fields */
+    uint8_t percent;  /* how much of its share of the current ring is complete, rounded down */
+    uint32_t blocker; /* the low bits of the name hash of a dead holder that it waits for, or 0 */
+};
+
+/* The stores of one member, in the order of their keys. */
+struct markers {
+    struct marker all[STORE_LINKS_MAX];
+    uint32_t count;
+};
+
+/* The id of a role or a name. The default maps to 0, which keeps a typical marker short. */
+static inline uint32_t store_id_of(const char *text, const char *default_text) {
+    return (uint32_t)(hash64_text(text) ^ hash64_text(default_text));
+}
+
+/* The digest of a set of ranges, given the sum of their terms (base/range_digest.h). Never 0. */
+static inline uint32_t marker_digest_of(uint64_t sum) {
+    return (uint32_t)sum | 1;
+}
+
+void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]);
+/* Returns false if the text is malformed. */
+bool marker_read(const char *text, struct marker *marker_out);
+/* Reads the markers of all roles. */
+void record_markers(const struct record *record, struct markers *markers_out);
+
+#endif

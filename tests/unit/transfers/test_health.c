@@ -1,0 +1,109 @@
+/* tests/unit/transfers/test_health.c - the condition data_incomplete and the metrics of the
+ * transfers, on members with and without a store. */
+#include "core/node/stores/store_marker.h"
+#include "tests/unit/condition_lookup.h"
+#include "tests/unit/transfers/stores.h"
+#include <criterion/criterion.h>
+#include <string.h>
+
+enum { OWNERS = 4, ROUTER = OWNERS };
+
+TestSuite(health, .fini = stores_end);
+
+static void start_cluster(void) {
+    stores_begin(3);
+    for (int i = 0; i <= ROUTER; i++) {
+        cr_assert_eq(henge_config_set(&hosts[i].config, "ring.policy", "storage", NULL, 0),
+                     HENGE_OK);
+    }
+    stores_start_all(OWNERS);
+    struct henge_reader *reader;
+    hosts[ROUTER].config.weight = 0;
+    hosts[ROUTER].config.ring_await_data = 0;
+    cr_assert_eq(host_start(ROUTER), HENGE_OK);
+    cr_assert_eq(host_join(ROUTER, 0, HOSTS_WAIT_MS), HENGE_OK);
+    cr_assert_eq(henge_reader_create(hosts[ROUTER].node, "router", &reader), HENGE_OK);
+    henge_reader_destroy(reader);
+    stores_run(2000);
+}
+
+/* `cause` is a part of the expected text, or NULL if no running member may have the condition. */
+static void expect_everywhere(const char *cause, const char *waiting_for) {
+    for (int i = 0; i <= ROUTER; i++) {
+        if (hosts[i].runtime == NULL) {
+            continue;
+        }
+        const struct henge_condition_state *state = condition_of(hosts[i].node, "data_incomplete");
+        const struct henge_stats stats = host_stats(i);
+        cr_assert_eq(state != NULL, cause != NULL, "h%d: %s", i, state != NULL ? state->cause : "");
+        cr_expect_str_eq(stats.transfers_waiting_for, waiting_for, "h%d", i);
+        cr_expect_eq(stats.transfers_progress_percent == 100, cause == NULL, "h%d", i);
+        if (state != NULL) {
+            cr_expect(strstr(state->cause, cause) != NULL, "h%d: %s", i, state->cause);
+            cr_expect(state->blocks_stability && !state->blocks_readiness);
+        }
+    }
+}
+
+Test(health, every_member_warns_until_a_restarted_owner_has_its_data) {
+    start_cluster();
+    expect_everywhere(NULL, "");
+    stores_stop(1);
+    cr_assert_eq(host_start(1), HENGE_OK);
+    cr_assert_eq(host_join(1, 0, HOSTS_WAIT_MS), HENGE_OK);
+    stores_run(2000);
+    cr_expect_not_null(condition_of(hosts[ROUTER].node, "data_incomplete"), "it has no store yet");
+    stores_open(1, 0, NULL);
+    stores[1][0].is_stuck = true;
+    stores_run(5000);
+    expect_everywhere("h1 has only 0% of its data", "h1");
+    stores_stop(1);
+    stores_start(1, 0);
+    stores_settle();
+    expect_everywhere(NULL, "");
+}
+
+Test(health, a_dead_holder_is_named_and_eviction_is_the_last_resort) {
+    start_cluster();
+    stores_stop(2);
+    stores_run(40000);
+    expect_everywhere(NULL, "");
+    stores_stop(1);
+    stores_start(1, 0);
+    stores[1][0].awaits_dead_sources = true;
+    stores_run(20000);
+    expect_everywhere("unavailable, because h1 cannot complete its data without h2", "h2");
+    const char *remedy = condition_of(hosts[ROUTER].node, "data_incomplete")->remedy;
+    cr_expect(strstr(remedy, "restart h2") == remedy && strstr(remedy, "last resort") != NULL);
+    const struct henge_stats own = host_stats(1), other = host_stats(ROUTER);
+    cr_expect(own.transfers_is_blocked && other.transfers_is_blocked);
+    cr_expect_float_eq((double)own.transfers_progress_percent, 100 * stores_complete_share(1), 3);
+    cr_expect_eq(other.transfers_progress_percent, own.transfers_progress_percent / 10 * 10);
+    stores_start(2, 0);
+    stores_stop(1); /* the model does not resume a fetch */
+    stores_start(1, 0);
+    stores_settle();
+    expect_everywhere(NULL, "");
+}
+
+Test(health, a_joining_member_raises_no_warning) {
+    start_cluster();
+    stores_start(ROUTER + 1, 0);
+    stores[ROUTER + 1][0].is_stuck = true;
+    stores_run(5000);
+    expect_everywhere(NULL, "");
+}
+
+Test(marker, released_and_longest_markers_are_read) {
+    const struct marker longest = {UINT32_MAX, UINT32_MAX, UINT32_MAX, UINT32_MAX,
+                                   true,       8,          100,        UINT32_MAX};
+    struct marker read;
+    char text[STORE_MARKER_BYTES];
+    cr_assert(marker_read("0 0 1 0000abcd 0", &read));
+    cr_expect(read.digest == 0xabcd && read.replicas == 0);
+    cr_expect(marker_read("0 0 1 0000abcd 0 9 64", &read) && read.replicas == 0);
+    cr_expect_not(marker_read("0 0 1 0000abcd", &read));
+    marker_write(&longest, text);
+    cr_assert(marker_read(text, &read));
+    cr_expect(read.replicas == 8 && read.percent == 100 && read.blocker == UINT32_MAX);
+}
