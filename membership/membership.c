@@ -33,8 +33,8 @@ struct membership *membership_create(const struct membership_settings *settings,
     membership->eviction_notice.send_ns = TIME_NEVER;
     partition_healing_init(&membership->partition_healing, memory);
     membership->identity_queries.next_ns = TIME_NEVER;
-    flap_damping_init(&membership->flap_damping, settings->self->ring_state);
-    if (!is_initialized || !own_record_create(membership, settings->self)) {
+    flap_damping_init(&membership->flap_damping);
+    if (!is_initialized || !own_record_create(membership, settings)) {
         membership_destroy(membership);
         return NULL;
     }
@@ -68,6 +68,7 @@ void membership_destroy(struct membership *membership) {
     suspicion_check_deinit(&membership->suspicion_check, state);
     gossip_deinit(&membership->gossip);
     suspicions_deinit(&state->suspicions);
+    record_release(state->store, membership->hidden_choices);
     node_state_deinit(state);
     memory_release(state->memory, membership, sizeof(*membership), HENGE_MEMORY_MEMBER);
 }
@@ -210,6 +211,7 @@ void membership_join(struct membership *membership, const struct henge_address *
     membership_seeds_set(membership, seeds, count);
     if (own->status == HENGE_LEFT) {
         const uint64_t left_ns = table_status_since_ns(&state->table, 0, now_ns);
+        place_lost(&membership->place, state);
         if (!own_record_raise_generation(membership, member_generation(own))) {
             return;
         }
@@ -220,9 +222,9 @@ void membership_join(struct membership *membership, const struct henge_address *
         suspicions_thaw(&state->suspicions, left_ns, now_ns);
     }
     membership->leave = (struct leave){.state = LEAVE_NONE};
-    if (flap_damping_must_choose_tokens(&membership->flap_damping, state)) {
+    if (place_must_choose_tokens(&membership->place, state)) {
         /* If out of memory, the node keeps its initial tokens. */
-        membership->flap_damping.is_choosing_tokens = own_record_renew(membership) == HENGE_OK;
+        membership->place.is_choosing_tokens = own_record_renew(membership) == HENGE_OK;
     }
     if (membership->join.state != JOIN_IN_PROGRESS) {
         seed_locator_begin(&membership->seed_locator, state);
@@ -348,23 +350,6 @@ enum henge_status membership_set_payload(struct membership *membership,
     return own_record_set(membership, fields);
 }
 
-enum henge_status membership_set_ring_state(struct membership *membership,
-                                            enum henge_ring_state state, uint64_t now_ns) {
-    membership->state.now_ns = now_ns;
-    struct flap_damping before = membership->flap_damping;
-    flap_damping_want(&membership->flap_damping, (uint8_t)state);
-    membership->flap_damping.awaits_data = false;
-    enum henge_status status = own_record_renew(membership);
-    if (status != HENGE_OK) {
-        membership->flap_damping = before;
-    }
-    return status;
-}
-
-void membership_await_data(struct membership *membership, bool awaits_data) {
-    flap_damping_await_data(&membership->flap_damping, awaits_data);
-}
-
 void membership_ring_changed(struct membership *membership, uint64_t fingerprint, uint64_t now_ns) {
     if (fingerprint != membership->comparison.ring) {
         membership->comparison.ring = fingerprint;
@@ -404,7 +389,7 @@ uint32_t membership_absences(const struct membership *membership) {
 }
 
 bool membership_is_choosing_tokens(const struct membership *membership) {
-    return membership->flap_damping.is_choosing_tokens;
+    return membership->place.is_choosing_tokens;
 }
 
 uint32_t membership_slots(const struct membership *membership) {

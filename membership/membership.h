@@ -177,7 +177,7 @@ enum henge_status membership_set_payload(struct membership *membership,
                                          const struct record_fields *fields, uint64_t now_ns);
 
 /* Returns the fields of this node's record as a starting point for membership_set_payload. The
- * weight and vnodes are those that the owner set, before any load shedding. */
+ * weight, vnodes and token choices are those that the owner set, even if the record hides them. */
 void membership_own_fields(const struct membership *membership, struct record_fields *fields_out);
 /* Sets the health that the application reports (load_shedding.h). */
 enum henge_status membership_set_health(struct membership *membership, enum henge_health health,
@@ -196,6 +196,10 @@ enum henge_status membership_set_ring_state(struct membership *membership,
  * Other reasons for that state are unaffected, and the next step updates the record. The flag
  * starts out set if the node's first record is JOINING, and membership_set_ring_state clears it. */
 void membership_await_data(struct membership *membership, bool awaits_data);
+bool membership_is_awaiting_data(const struct membership *membership);
+/* Sets whether the application fetches its data whenever the node is JOINING, and then clears that
+ * flag. If so, a node that has lost its place in the ring awaits its data again (place.h). */
+void membership_can_refill(struct membership *membership, bool can_refill);
 /* True while a node that is joining its first cluster stays JOINING because its owner has not yet
  * chosen its tokens. Cleared by membership_set_payload with ACTIVE, or by
  * membership_set_ring_state. */

@@ -34,6 +34,7 @@
 #include "membership/protocol/liveness/member_check.h"
 #include "membership/protocol/lifecycle/name_conflict.h"
 #include "membership/protocol/lifecycle/partition_healing.h"
+#include "membership/protocol/lifecycle/place.h"
 #include "membership/protocol/liveness/refutation.h"
 #include "membership/protocol/lifecycle/resumption.h"
 #include "membership/protocol/ownership/owner_sync.h"
@@ -69,6 +70,8 @@ struct membership {
     bool is_generation_of_clock;
     bool is_health_dirty; /* load_shedding or slow_reports has changed since the last record */
     bool is_not_serving;
+    /* A record with the real token choices while place.h hides them, and otherwise NULL. */
+    struct record *hidden_choices;
     bool is_unreachable;     /* REPORT_REACHABLE */
     uint64_t review_ns;      /* the earliest time for the next review of the list of owners */
     uint64_t outnumbered_ns; /* the last step without a majority, for the storage policy */
@@ -92,6 +95,7 @@ struct membership {
     struct own_side own_side;
     struct owner_sync owner_sync;
     struct partition_healing partition_healing;
+    struct ring_place place;
     struct recent_returns recent_returns;
     struct refutation refutation;
     struct owner_removals removals;
@@ -171,7 +175,7 @@ void topology_step(struct membership *membership);
 
 /* Creates this node's own member in slot 0. Returns false if out of memory or if a field exceeds a
  * limit. */
-bool own_record_create(struct membership *membership, const struct record_fields *settings);
+bool own_record_create(struct membership *membership, const struct membership_settings *settings);
 /* Starts a generation above both `received` and the current one. Returns false if out of memory or
  * if `received` is too far in the future. */
 bool own_record_raise_generation(struct membership *membership, uint64_t received);
@@ -181,8 +185,7 @@ bool own_record_begin_generation(struct membership *membership, uint64_t generat
 /* The detector has raised the version. */
 void own_record_set_version(struct membership *membership, uint64_t generation, uint32_t version);
 enum henge_status own_record_set(struct membership *membership, const struct record_fields *fields);
-/* Republishes the record under a higher payload version, with the ring state from
- * flap_damping.h. */
+/* Republishes the record under a higher payload version, with the ring state from place.h. */
 enum henge_status own_record_renew(struct membership *membership);
 /* Restores the tokens from before a restart, if the node has not chosen any yet. */
 void own_record_keep_choices(struct membership *membership, const uint8_t *choices,

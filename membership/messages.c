@@ -227,6 +227,9 @@ static void receive_join_reply(struct membership *membership, struct incoming_me
         name_conflict_ask(&membership->name_conflict, state, &reply.held_address,
                           reply.held.generation);
     }
+    if (join_predecessor_has_left(&reply) && membership->join.state == JOIN_IN_PROGRESS) {
+        place_predecessor_left(&membership->place, state);
+    }
     if (reply.has_tokens) {
         own_record_keep_choices(membership, reply.choices, reply.choices_bytes);
     }

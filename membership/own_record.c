@@ -1,8 +1,7 @@
 /* membership/own_record.c - this node's own record: its generation, version and payload.
  *
- * Every change is gossiped ahead of all other updates. flap_damping.h determines the ring state: a
- * node that it holds out of the ring advertises JOINING even if the operator requested ACTIVE.
- * Similarly, load_shedding.h may lower the weight or vnodes that the owner has set. */
+ * Every change is gossiped ahead of all other updates. The record need not show what the owner has
+ * set: place.h determines the ring state, and load_shedding.h may lower the weight or vnodes. */
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "membership/membership.h"
@@ -18,12 +17,41 @@ void membership_own_fields(const struct membership *membership, struct record_fi
     record_fields_of(member_own(&membership->state)->record, fields_out);
     fields_out->weight = membership->load_shedding.weight;
     fields_out->vnodes = membership->load_shedding.vnodes;
+    if (membership->hidden_choices != NULL) {
+        fields_out->choices = record_choices(membership->hidden_choices);
+        fields_out->choices_bytes = membership->hidden_choices->choices_bytes;
+    }
 }
 
-bool own_record_create(struct membership *membership, const struct record_fields *settings) {
+static bool is_held(const struct membership *membership) {
+    return flap_damping_keeps_out(&membership->flap_damping);
+}
+
+/* Builds the record that shows this node's place. The caller must adopt it. Returns NULL if out of
+ * memory. */
+static struct record *record_in_place(struct membership *membership, struct record_fields *fields) {
+    struct record_store *store = membership->state.store;
+    const bool hides_choices = place_hides_choices(&membership->place, fields);
+    struct record *hidden = hides_choices ? record_store_get(store, fields) : NULL;
+    if (hides_choices && hidden == NULL) {
+        return NULL;
+    }
+    place_apply(&membership->place, is_held(membership), fields);
+    struct record *record = record_store_get(store, fields);
+    if (record == NULL) {
+        record_release(store, hidden);
+        return NULL;
+    }
+    record_release(store, membership->hidden_choices);
+    membership->hidden_choices = hidden;
+    return record;
+}
+
+bool own_record_create(struct membership *membership, const struct membership_settings *settings) {
     struct node_state *state = &membership->state;
-    struct record_fields fields = *settings;
-    load_shedding_init(&membership->load_shedding, settings);
+    struct record_fields fields = *settings->self;
+    load_shedding_init(&membership->load_shedding, &fields);
+    place_init(&membership->place, state, settings);
     membership->is_generation_of_clock = fields.generation <= state->settings.wall_ms;
     if (fields.generation < state->settings.wall_ms) {
         fields.generation = state->settings.wall_ms;
@@ -31,9 +59,7 @@ bool own_record_create(struct membership *membership, const struct record_fields
     if (fields.generation == 0) {
         fields.generation = 1;
     }
-    const bool is_provisional =
-        node_state_delays_removals(state) &&
-        (fields.ring_state == HENGE_RING_JOINING || state->settings.has_token_choices);
+    const bool is_provisional = place_may_be_resumed(&membership->place, state);
     membership->is_not_serving = state->settings.starts_not_serving;
     fields.payload_version = (is_provisional ? PAYLOAD_VERSION_PROVISIONAL : 0) |
                              (membership->is_not_serving ? MARK_NOT_SERVING : 0U);
@@ -42,7 +68,7 @@ bool own_record_create(struct membership *membership, const struct record_fields
         record_encoding_bytes(&fields) + RECORD_MESSAGE_BYTES > state->settings.payload_bytes_max) {
         return false;
     }
-    struct record *record = record_store_get(state->store, &fields);
+    struct record *record = record_in_place(membership, &fields);
     if (record == NULL) {
         return false;
     }
@@ -64,7 +90,7 @@ bool own_record_create(struct membership *membership, const struct record_fields
 
 /* Builds a record for this node from `changed`, or from the current content if that is NULL. Its
  * payload version is at least the given one. Returns NULL if out of memory. */
-static struct record *record_with(const struct membership *membership,
+static struct record *record_with(struct membership *membership,
                                   const struct record_fields *changed, uint64_t generation,
                                   uint32_t payload_version) {
     const struct record *old = member_own(&membership->state)->record;
@@ -85,8 +111,7 @@ static struct record *record_with(const struct membership *membership,
                            (membership->is_not_serving ? MARK_NOT_SERVING : 0U);
     fields.payload_version =
         has_marks(membership) ? payload_version_marked(payload_version, marks) : payload_version;
-    fields.ring_state = flap_damping_ring_state(&membership->flap_damping);
-    return record_store_get(membership->state.store, &fields);
+    return record_in_place(membership, &fields);
 }
 
 bool own_record_begin_generation(struct membership *membership, uint64_t generation) {
@@ -209,14 +234,14 @@ static enum henge_status set_payload(struct membership *membership,
 
 enum henge_status own_record_set(struct membership *membership,
                                  const struct record_fields *fields) {
-    struct flap_damping before = membership->flap_damping;
+    const struct ring_place before = membership->place;
     /* The ring state in `fields` is not a command. It can only complete token selection. */
     if (before.is_choosing_tokens && fields->ring_state == HENGE_RING_ACTIVE) {
-        flap_damping_tokens_chosen(&membership->flap_damping);
+        place_tokens_chosen(&membership->place);
     }
     enum henge_status status = set_payload(membership, fields);
     if (status != HENGE_OK) {
-        membership->flap_damping = before;
+        membership->place = before;
     }
     return status;
 }
@@ -229,7 +254,7 @@ enum henge_status own_record_renew(struct membership *membership) {
 
 void own_record_keep_choices(struct membership *membership, const uint8_t *choices,
                              uint8_t choices_bytes) {
-    if (!membership->flap_damping.is_choosing_tokens) {
+    if (!membership->place.is_choosing_tokens) {
         return;
     }
     struct record_fields fields;
@@ -253,29 +278,48 @@ static bool may_resume(const struct membership *membership) {
 
 void own_record_resume(struct membership *membership, const struct record_fields *former) {
     const struct node_state *state = &membership->state;
-    const struct flap_damping before = membership->flap_damping;
+    const struct ring_place before = membership->place;
     if (!resumption_is_provisional(member_own(state)->record->payload_version)) {
         return;
     }
     struct record_fields fields;
     membership_own_fields(membership, &fields);
-    const bool is_in_time = may_resume(membership);
-    const bool was_owner = former->ring_state != HENGE_RING_JOINING;
-    if (is_in_time && state->settings.has_token_choices &&
-        (was_owner || former->choices_bytes > 0)) {
-        fields.choices = former->choices;
-        fields.choices_bytes = former->choices_bytes;
-        flap_damping_tokens_chosen(&membership->flap_damping);
-    }
-    if (is_in_time && was_owner) {
-        flap_damping_resume(&membership->flap_damping);
+    if (may_resume(membership)) {
+        place_resume(&membership->place, state, former, &fields);
     }
     /* Set even if the update fails, so that the next step publishes a final record, albeit without
      * the predecessor's place in the ring. */
     membership->refutation.reported_payload_version = PAYLOAD_VERSION_FINAL;
     if (set_payload(membership, &fields) != HENGE_OK) {
-        membership->flap_damping = before;
+        membership->place = before;
     }
+}
+
+enum henge_status membership_set_ring_state(struct membership *membership,
+                                            enum henge_ring_state state, uint64_t now_ns) {
+    const struct ring_place place = membership->place;
+    const struct flap_damping damping = membership->flap_damping;
+    membership->state.now_ns = now_ns;
+    place_want(&membership->place, &membership->state, (uint8_t)state);
+    flap_damping_end_hold(&membership->flap_damping);
+    const enum henge_status status = own_record_renew(membership);
+    if (status != HENGE_OK) {
+        membership->place = place;
+        membership->flap_damping = damping;
+    }
+    return status;
+}
+
+void membership_await_data(struct membership *membership, bool awaits_data) {
+    place_await_data(&membership->place, &membership->state, awaits_data);
+}
+
+bool membership_is_awaiting_data(const struct membership *membership) {
+    return membership->place.awaits_data;
+}
+
+void membership_can_refill(struct membership *membership, bool can_refill) {
+    membership->place.can_refill = can_refill;
 }
 
 enum henge_status membership_set_health(struct membership *membership, enum henge_health health,
@@ -319,10 +363,10 @@ static bool is_health_due(const struct membership *membership) {
 
 void own_record_step(struct membership *membership) {
     struct node_state *state = &membership->state;
-    struct flap_damping *damping = &membership->flap_damping;
     struct refutation *refutation = &membership->refutation;
-    if (flap_damping_step(damping, state)) {
-        damping->is_dirty = own_record_renew(membership) != HENGE_OK;
+    flap_damping_step(&membership->flap_damping, state);
+    if (place_step(&membership->place, state, is_held(membership))) {
+        (void)own_record_renew(membership); /* if out of memory, the next step retries */
     }
     const uint64_t reported_generation = refutation_due_generation(refutation, state);
     if (reported_generation != 0) {
@@ -342,7 +386,9 @@ uint64_t own_record_deadline(const struct membership *membership) {
                                    ? state->now_ns + RETRY_NS
                                    : time_earlier(membership->load_shedding.check_ns,
                                                   slow_reports_deadline(&membership->slow_reports));
-    return time_earlier(health_ns,
-                        time_earlier(flap_damping_deadline(&membership->flap_damping, state),
-                                     refutation_deadline(&membership->refutation, state)));
+    const uint64_t place_ns =
+        time_earlier(place_deadline(&membership->place, state, is_held(membership)),
+                     flap_damping_deadline(&membership->flap_damping));
+    return time_earlier(time_earlier(health_ns, place_ns),
+                        refutation_deadline(&membership->refutation, state));
 }

@@ -1,6 +1,6 @@
 /* membership/returns.c - handles the return of a member that was considered dead, both on the nodes
  * that observe it and on the member itself. Connects absence.h, return_notice.h,
- * stale_reports.h, resumption.h, death_times.h and flap_damping.h. */
+ * stale_reports.h, resumption.h, death_times.h, place.h and flap_damping.h. */
 #include "membership/membership_internal.h"
 #include "membership/protocol/partitions/older_peers.h"
 #include "membership/state/dissemination_bound.h"
@@ -42,6 +42,7 @@ static void notice_schedule(struct membership *membership, const struct member *
                      .status = HENGE_ALIVE},
         .dead_ms = update_age_ms(dead_ns),
         .was_kept = was_kept(membership, member, dead_ns),
+        .was_removed = transition->before.is_removed,
         .had_majority = had_majority,
         .quorum = (uint16_t)(owner_list_electorate_size(&state->owners) / 2 + 1),
         .kind = is_refuted ? NOTICE_RETURNED : NOTICE_FOUND};
@@ -83,6 +84,7 @@ static void apply_report(struct membership *membership, const struct death_repor
         owner_sync_want(&membership->owner_sync, state->now_ns + delay_ns);
     }
     if (result.was_removed) {
+        place_lost(&membership->place, state);
         flap_damping_removed(&membership->flap_damping, state, result.is_new_death);
     }
 }
@@ -140,7 +142,9 @@ void returns_declared_dead(struct membership *membership, const struct update *d
     const struct pause *pause = &membership->pause;
     const bool has_resumed =
         pause->until_ns > absence_relevant_since(state, TIME_NEVER, state->now_ns);
-    struct death_report report = {.reporter = sender, .versions = death->liveness.version + 1};
+    struct death_report report = {.reporter = sender,
+                                  .is_of_majority = death->liveness.is_removed,
+                                  .versions = death->liveness.version + 1};
     older_peers_complete_report(state, &membership->own_side, death,
                                 has_resumed ? pause->until_ns - pause->from_ns : 0, &report);
     apply_report(membership, &report);

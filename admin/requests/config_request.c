@@ -52,7 +52,10 @@ static bool is_commanded(const struct henge_member *self, const struct henge_con
                   {"zone", self->zone, config->zone}};
     if (strcmp(out->key, "weight") == 0) {
         const bool is_unhealthy = self->weight == 0 && henge_member_is_reduced(self);
-        out->command = is_unhealthy ? "henge set-health" : "henge set-weight";
+        const bool is_drained = self->weight == 0 && self->ring_state == HENGE_RING_DRAINING;
+        out->command = is_unhealthy ? "henge set-health"
+                       : is_drained ? "henge drain"
+                                    : "henge set-weight";
         snprintf(out->value, sizeof(out->value), "%u", (unsigned)self->weight);
         return self->weight != config->weight;
     }

@@ -166,18 +166,20 @@ static enum henge_status choose_and_be_active(struct gossip_node *node, uint64_t
 /* Tokens of new virtual nodes are chosen, unless they were chosen before. */
 enum henge_status gossip_node_set_weight(struct gossip_node *node, uint16_t weight,
                                          uint64_t now_ns) {
-    const struct record *own = membership_member(node->membership, 0)->record;
-    struct ring_member self = ring_member_of_record(own, 0);
-    const uint32_t before = (uint32_t)self.vnodes * self.weight;
-    const uint32_t chosen = 2U * own->choices_bytes;
-    const uint32_t kept = before > chosen ? before : chosen;
     struct record_fields fields;
     membership_own_fields(node->membership, &fields);
+    struct ring_member self =
+        ring_member_of_record(membership_member(node->membership, 0)->record, 0);
+    self.choices = fields.choices;
+    self.choices_bytes = fields.choices_bytes;
+    const uint32_t before = (uint32_t)self.vnodes * self.weight;
+    const uint32_t chosen = 2U * fields.choices_bytes;
+    const uint32_t kept = before > chosen ? before : chosen;
     fields.weight = weight;
     self.weight = weight;
     uint8_t choices[RING_CHOICES_BYTES];
     uint8_t bytes = 0;
-    bool is_grown = own->choices_bytes > 0 && (uint32_t)self.vnodes * weight > kept;
+    bool is_grown = fields.choices_bytes > 0 && (uint32_t)self.vnodes * weight > kept;
     if (is_grown && choose(node, &self, kept, now_ns, choices, &bytes) == HENGE_OK) {
         return set_payload(node, &fields, choices, bytes, now_ns);
     }
@@ -186,9 +188,10 @@ enum henge_status gossip_node_set_weight(struct gossip_node *node, uint16_t weig
 
 bool gossip_node_token_selection_of(const struct gossip_node *node, const uint8_t **choices_out,
                                     uint8_t *bytes_out) {
-    const struct record *own = membership_member(node->membership, 0)->record;
-    *choices_out = record_choices(own);
-    *bytes_out = own->choices_bytes;
+    struct record_fields own;
+    membership_own_fields(node->membership, &own);
+    *choices_out = own.choices;
+    *bytes_out = own.choices_bytes;
     return !membership_is_choosing_tokens(node->membership) && node->settings.token_choices > 1 &&
            node->has_joined;
 }

@@ -145,8 +145,21 @@ static void record_change(struct henge_node *node, struct store_link *link,
     wake(link);
 }
 
+/* A node that has lost its place waits for every store again, however late one is polled. */
+static void follow_own_place(const struct henge_node *node, const struct member_change *change) {
+    if (change->slot != 0 || change->before_record == NULL ||
+        change->before_record->ring_state == HENGE_RING_JOINING ||
+        !membership_is_awaiting_data(node->gossip->membership)) {
+        return;
+    }
+    for (struct store_link *link = node->store_links; link != NULL; link = link->next) {
+        link->awaits_data = true;
+    }
+}
+
 void store_links_member_changed(void *context, const struct member_change *change) {
     struct henge_node *node = context;
+    follow_own_place(node, change);
     if (node->store_links == NULL || change->is_forgotten || change->status < HENGE_DEAD) {
         return;
     }
@@ -297,7 +310,7 @@ static void copy_unlisted(const struct henge_node *node, struct store_unlisted *
     }
 }
 
-/* A node stays JOINING until the last of its stores has its data, but never goes back to it. */
+/* A node stays JOINING until the last of its stores has its data. No store sends it back there. */
 static void await_data(const struct henge_node *node) {
     struct membership *membership = node->gossip->membership;
     const bool is_joining =
@@ -376,6 +389,7 @@ static enum henge_status attach(struct henge_node *node, struct store_call *call
     *place = link;
     record_rings(node, link);
     report_progress(node);
+    membership_can_refill(node->gossip->membership, node->config.ring_await_data != 0);
     call->link = link;
     return HENGE_OK;
 }
@@ -496,6 +510,8 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         report_zone_risk(node);
         if (node->store_links != NULL) {
             await_data(node);
+        } else {
+            membership_can_refill(node->gossip->membership, false);
         }
         break;
     case STORE_ANNOUNCE:

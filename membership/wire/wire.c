@@ -21,6 +21,7 @@ enum {
     NOTICE_WAS_KEPT = 1,
     NOTICE_STATES_MAJORITY = 2,
     NOTICE_HAD_MAJORITY = 4,
+    NOTICE_WAS_REMOVED = 8,
     DEATH_IS_REMOVED = 1,
     AGE_BYTES = 4,
     NOTICE_BYTES = 1 + 2 + 4 + 4,
@@ -80,7 +81,8 @@ static void put_age_and_notice(struct bytes_writer *writer, const struct update 
         bytes_put_u8(writer,
                      (uint8_t)((update->notice.was_kept ? NOTICE_WAS_KEPT : 0) |
                                (update->notice.states_majority ? NOTICE_STATES_MAJORITY : 0) |
-                               (update->notice.had_majority ? NOTICE_HAD_MAJORITY : 0)));
+                               (update->notice.had_majority ? NOTICE_HAD_MAJORITY : 0) |
+                               (update->notice.was_removed ? NOTICE_WAS_REMOVED : 0)));
     }
 }
 
@@ -197,6 +199,7 @@ static void get_age_and_notice(struct bytes_reader *item, uint8_t kind, struct u
         update->notice.was_kept = (flags & NOTICE_WAS_KEPT) != 0;
         update->notice.states_majority = (flags & NOTICE_STATES_MAJORITY) != 0;
         update->notice.had_majority = (flags & NOTICE_HAD_MAJORITY) != 0;
+        update->notice.was_removed = (flags & NOTICE_WAS_REMOVED) != 0;
     }
 }
 

@@ -32,7 +32,8 @@
  *          bit 5 set:    u32 ms for which the sender has considered the member dead or evicted
  *          bit 6 set:    u8 kind, u16 side, u32 id, u32 ms since the member returned
  *          bit 7 set:    u16 voters, u8 flags; only with bit 6. Flag 1: the sender's ring kept the
- *                        member; 2: the next flag is valid; 4: the sender had a majority
+ *                        member; 2: the next flag is valid; 4: the sender had a majority;
+ *                        8: a majority had removed the member
  *     u8   only with DEAD and without bit 6, and absent if 0. Flag 1: the member is removed
  *
  * Trailing bytes belong to a later version and are skipped. */

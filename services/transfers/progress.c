@@ -278,9 +278,13 @@ static bool advertise_progress(struct henge_transfers *transfers, struct outlook
         .operation = STORE_AWAIT_DATA,
         .awaits_data = self->state == HENGE_RING_JOINING &&
                        (outlook->is_waiting || (transfers->awaits_data && transfers->is_pending))};
-    if (call.awaits_data != transfers->awaits_data && store_call(transfers, &call) == HENGE_OK) {
+    /* A node that loses its place starts to wait by itself, even if there is nothing to fetch. */
+    const bool is_new = call.awaits_data != transfers->awaits_data;
+    const bool is_ready =
+        self->state == HENGE_RING_JOINING && !call.awaits_data && !transfers->is_pending;
+    if ((is_new || is_ready) && store_call(transfers, &call) == HENGE_OK) {
         transfers->awaits_data = call.awaits_data;
-        has_advertised = true;
+        has_advertised |= is_new;
     }
     return has_advertised;
 }

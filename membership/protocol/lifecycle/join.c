@@ -236,6 +236,10 @@ bool join_is_held_elsewhere(const struct node_state *state, const struct wire_jo
            reply->held_address.family != 0 && !is_own_address(state, &reply->held_address);
 }
 
+bool join_predecessor_has_left(const struct wire_join_reply *reply) {
+    return reply->held_kind == HELD_OTHER_BOOT && reply->held.status == HENGE_LEFT;
+}
+
 /* The seed's side. */
 
 /* Records what this node knew about the joiner before this JOIN. The joiner's previous tokens are
@@ -254,7 +258,10 @@ static void note_held(const struct node_state *state, const struct join_request 
         reply->held_kind = is_same ? HELD_SAME_BOOT : HELD_OTHER_BOOT;
         reply->held = member_liveness(member);
         reply->held_address = record->address;
-        reply->has_tokens = record->ring_state != HENGE_RING_JOINING || record->choices_bytes > 0;
+        /* A drain without a place may hide its choices (place.h). */
+        reply->has_tokens = record->ring_state == HENGE_RING_JOINING
+                                ? record->choices_bytes > 0
+                                : record->ring_state == HENGE_RING_ACTIVE || record->weight > 0;
         reply->choices_bytes = record->choices_bytes;
         memcpy(reply->choices, record_choices(record), record->choices_bytes);
     } else if (tombstone != NULL) {
@@ -273,6 +280,12 @@ static bool is_busy(struct join *join, struct node_state *state, bool can_stream
 /* A node that could not fetch the member list must not present its own list as complete. */
 static bool is_partial(const struct join *join, const struct node_state *state) {
     return !join->had_members && state->table.live_count > 0 && join_is_stalled(join, state);
+}
+
+/* Such a joiner gives up that place when it gets the reply, and then gossips its record. */
+static bool claims_vacated_place(const struct join_request *request) {
+    return join_predecessor_has_left(&request->reply) &&
+           request->fields.ring_state == HENGE_RING_DRAINING && request->fields.weight > 0;
 }
 
 static void decide(struct join *join, struct node_state *state, bool can_stream,
@@ -295,7 +308,8 @@ static void decide(struct join *join, struct node_state *state, bool can_stream,
         /* A joiner whose clock is more than a year behind will reject the reply, so it is not
          * admitted yet. */
         request->is_admitted =
-            !merge_is_far_behind(request->joiner.liveness.generation, member_generation(own));
+            !merge_is_far_behind(request->joiner.liveness.generation, member_generation(own)) &&
+            !claims_vacated_place(request);
     }
 }
 

@@ -61,6 +61,8 @@ bool join_reply_get(struct join *join, struct node_state *state, struct incoming
 bool join_needs_new_generation(const struct node_state *state, const struct wire_join_reply *reply);
 /* True if another process with this name is, or recently was, alive at another address. */
 bool join_is_held_elsewhere(const struct node_state *state, const struct wire_join_reply *reply);
+/* True if the previous process with the joiner's name has left, or was evicted. */
+bool join_predecessor_has_left(const struct wire_join_reply *reply);
 /* The join's stream pull has finished. `is_complete` is set if the whole table was applied. */
 void join_pull_over(struct join *join, struct node_state *state, bool is_complete);
 void join_done(struct join *join);

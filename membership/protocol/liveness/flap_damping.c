@@ -4,21 +4,8 @@
 #include "membership/state/isolation.h"
 #include "membership/state/node_state.h"
 
-void flap_damping_init(struct flap_damping *damping, uint8_t wanted) {
-    const bool awaits_data = wanted == HENGE_RING_JOINING;
-    *damping = (struct flap_damping){.wanted = awaits_data ? HENGE_RING_ACTIVE : wanted,
-                                     .awaits_data = awaits_data,
-                                     .active_ns = TIME_NEVER};
-}
-
-void flap_damping_await_data(struct flap_damping *damping, bool awaits_data) {
-    /* The caller may have seen the provisional JOINING record of a node that has since resumed. */
-    if (awaits_data && damping->has_resumed &&
-        flap_damping_ring_state(damping) != HENGE_RING_JOINING) {
-        return;
-    }
-    damping->awaits_data = awaits_data;
-    damping->is_dirty = true;
+void flap_damping_init(struct flap_damping *damping) {
+    *damping = (struct flap_damping){.active_ns = TIME_NEVER};
 }
 
 /* How long an unhealthy or isolated node stays out of the ring. */
@@ -30,11 +17,8 @@ static bool is_held(const struct flap_damping *damping) {
     return damping->active_ns != TIME_NEVER;
 }
 
-uint8_t flap_damping_ring_state(const struct flap_damping *damping) {
-    bool is_joining = is_held(damping) || damping->is_unreachable || damping->is_choosing_tokens ||
-                      damping->awaits_data;
-    return is_joining && damping->wanted == HENGE_RING_ACTIVE ? HENGE_RING_JOINING
-                                                              : damping->wanted;
+bool flap_damping_keeps_out(const struct flap_damping *damping) {
+    return is_held(damping) || damping->is_unreachable;
 }
 
 static void forget_old_flaps(struct flap_damping *damping, uint64_t now_ns) {
@@ -50,11 +34,9 @@ static void start_hold(struct flap_damping *damping, struct node_state *state, u
     }
     hold_ns = hold_ns < REJOIN_HOLD_MAX_NS ? hold_ns : REJOIN_HOLD_MAX_NS;
     damping->hold_ns = hold_ns > least_ns ? hold_ns : least_ns;
-    damping->has_resumed = false;
     damping->flaps++;
     damping->flapped_ns = state->now_ns;
     damping->active_ns = state->now_ns + damping->hold_ns;
-    damping->is_dirty = true;
 }
 
 void flap_damping_removed(struct flap_damping *damping, struct node_state *state,
@@ -154,7 +136,6 @@ void flap_damping_reachable(struct flap_damping *damping, struct node_state *sta
         return;
     }
     damping->is_unreachable = !is_reachable;
-    damping->is_dirty = true;
     if (is_reachable) {
         damping->flaps = 0; /* they were all caused by being unreachable */
         start_hold(damping, state, 0);
@@ -174,57 +155,25 @@ void flap_damping_new_generation(struct flap_damping *damping, bool has_left) {
     damping->quarantine = (struct quarantine){.next = 0};
 }
 
-/* A node that knows other members has been in the cluster before, and has its tokens. */
-bool flap_damping_must_choose_tokens(struct flap_damping *damping, struct node_state *state) {
-    if (!state->settings.chooses_tokens_first || damping->has_chosen_tokens ||
-        state->table.live_count > 0 || damping->wanted != HENGE_RING_ACTIVE) {
-        return false;
-    }
-    damping->has_chosen_tokens = true;
-    damping->is_choosing_tokens = true;
-    return true;
-}
-
-void flap_damping_tokens_chosen(struct flap_damping *damping) {
-    damping->has_chosen_tokens = true;
-    damping->is_choosing_tokens = false;
-}
-
-void flap_damping_resume(struct flap_damping *damping) {
-    damping->awaits_data = false;
-    damping->has_resumed = true;
-}
-
-void flap_damping_want(struct flap_damping *damping, uint8_t wanted) {
-    damping->is_choosing_tokens = false;
-    damping->wanted = wanted;
-    damping->active_ns = TIME_NEVER; /* an operator command ends the hold */
+void flap_damping_end_hold(struct flap_damping *damping) {
+    damping->active_ns = TIME_NEVER;
 }
 
 void flap_damping_end(struct flap_damping *damping) {
     damping->is_unreachable = false;
     damping->active_ns = TIME_NEVER;
-    damping->is_dirty = true;
 }
 
-bool flap_damping_step(struct flap_damping *damping, struct node_state *state) {
+void flap_damping_step(struct flap_damping *damping, const struct node_state *state) {
     /* An isolated node would not receive a suspicion, so its hold restarts. */
     if (is_held(damping) && state->isolation.is_isolated && state->table.live_count > 0) {
         damping->active_ns = state->now_ns + damping->hold_ns;
     }
     if (damping->active_ns <= state->now_ns) {
         damping->active_ns = TIME_NEVER;
-        damping->is_dirty = true;
     }
-    if (!damping->is_dirty || !node_state_is_active(state)) {
-        return false;
-    }
-    const struct record *own = member_own(state)->record;
-    damping->is_dirty = own->ring_state != flap_damping_ring_state(damping);
-    return damping->is_dirty;
 }
 
-uint64_t flap_damping_deadline(const struct flap_damping *damping, const struct node_state *state) {
-    return damping->is_dirty && node_state_is_active(state) ? state->now_ns + RETRY_NS
-                                                            : damping->active_ns;
+uint64_t flap_damping_deadline(const struct flap_damping *damping) {
+    return damping->active_ns;
 }

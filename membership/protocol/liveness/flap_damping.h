@@ -12,8 +12,6 @@
  * - An unhealthy node (see below) stays out for QUARANTINE_PERIODS.
  * - A node that receives no pings (detector/reachability.h) stays out until one arrives, and then
  *   for one more hold.
- * - A node that joins for the first time may have to choose its tokens first
- *   (membership_is_choosing_tokens).
  *
  * A member that loses most but not all of its packets is suspected repeatedly and refutes each
  * time, so it is never declared dead although it serves its ranges poorly. Only the member itself
@@ -56,13 +54,7 @@ struct quarantine {
 };
 
 struct flap_damping {
-    uint8_t wanted;          /* enum henge_ring_state */
-    bool is_dirty;           /* the record must be republished with the ring state */
-    bool is_unreachable;     /* JOINING until a ping reaches this node */
-    bool is_choosing_tokens; /* JOINING until its owner has chosen its tokens */
-    bool has_chosen_tokens;  /* the owner chooses them only once */
-    bool awaits_data;        /* JOINING until the application has the data for its ranges */
-    bool has_resumed;        /* it took over its predecessor's place, and has not been held since */
+    bool is_unreachable; /* JOINING until a ping reaches this node */
     uint32_t flaps;
     uint64_t flapped_ns; /* the last flap */
     uint64_t hold_ns;    /* the length of the current hold */
@@ -70,10 +62,7 @@ struct flap_damping {
     struct quarantine quarantine;
 };
 
-/* If `wanted` is JOINING, the node becomes ACTIVE once it has its data. */
-void flap_damping_init(struct flap_damping *damping, uint8_t wanted);
-/* Sets whether the application's data is still missing. A hold is unaffected. */
-void flap_damping_await_data(struct flap_damping *damping, bool awaits_data);
+void flap_damping_init(struct flap_damping *damping);
 /* The other members have removed this node from their rings (absence.h). Starts or extends a
  * hold. */
 void flap_damping_removed(struct flap_damping *damping, struct node_state *state,
@@ -89,22 +78,13 @@ void flap_damping_reachable(struct flap_damping *damping, struct node_state *sta
 void flap_damping_restart_hold(struct flap_damping *damping, struct node_state *state);
 /* Starts a new generation. A hold continues, unless the node had left. */
 void flap_damping_new_generation(struct flap_damping *damping, bool has_left);
-/* Call when joining a cluster. Returns true if the owner must choose tokens first, and the node is
- * JOINING until it has. */
-bool flap_damping_must_choose_tokens(struct flap_damping *damping, struct node_state *state);
-/* The tokens are final. Changes neither a hold nor the wanted ring state. */
-void flap_damping_tokens_chosen(struct flap_damping *damping);
-/* This node takes over its predecessor's ranges, and stops waiting for their data. */
-void flap_damping_resume(struct flap_damping *damping);
-/* Sets the ring state requested by the owner, and ends a hold. */
-void flap_damping_want(struct flap_damping *damping, uint8_t wanted);
+/* Ends a hold, because the operator has set the ring state. */
+void flap_damping_end_hold(struct flap_damping *damping);
 /* Ends a hold and clears unreachability, because rejoin_hold_ns has been set to 0. */
 void flap_damping_end(struct flap_damping *damping);
-/* The ring state for this node's record. */
-uint8_t flap_damping_ring_state(const struct flap_damping *damping);
-/* True if the record does not match flap_damping_ring_state. is_dirty stays set until the caller
- * has republished it. */
-bool flap_damping_step(struct flap_damping *damping, struct node_state *state);
-uint64_t flap_damping_deadline(const struct flap_damping *damping, const struct node_state *state);
+/* True while this node must not be ACTIVE (place.h). */
+bool flap_damping_keeps_out(const struct flap_damping *damping);
+void flap_damping_step(struct flap_damping *damping, const struct node_state *state);
+uint64_t flap_damping_deadline(const struct flap_damping *damping);
 
 #endif

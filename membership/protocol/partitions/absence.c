@@ -44,6 +44,7 @@ bool absence_read_notice(const struct node_state *state, const struct update *up
                               .had_majority = had_majority && !was_alone,
                               .is_removal = !is_starting && !is_late && !notice->was_kept &&
                                             dead_ns >= state->settings.removal_delay_ns,
+                              .is_of_majority = notice->was_removed && !is_late,
                               .versions = is_earlier ? 0 : update->liveness.version + 1,
                               .dead_ns = dead_ns,
                               .returned_ns = state->now_ns - ago_ns};
@@ -84,15 +85,21 @@ struct absence_result absence_reported(struct absence *absence, const struct nod
     /* Of two voters, neither has a majority without the other, so the one that noticed prevails. */
     const bool prevails =
         report->had_majority || (was_unnoticed && owner_list_electorate_size(&state->owners) == 2);
-    const enum verdict verdict = verdict_of(side_since(history, since_ns), prevails, was_unnoticed);
+    /* Only a majority removes a member, so that needs no judgment of the sides. */
+    const enum verdict verdict =
+        report->is_of_majority ? VERDICT_OUTVOTED
+                               : verdict_of(side_since(history, since_ns), prevails, was_unnoticed);
     struct absence_result result = {0};
-    if (verdict == VERDICT_PRESENT || is_router(state, report->reporter) ||
-        !node_state_is_active(state)) {
+    if (verdict == VERDICT_PRESENT || !node_state_is_active(state) ||
+        (is_router(state, report->reporter) && !report->is_of_majority)) {
         return result;
     }
     result.is_new_absence = mark_advance(&absence->counted, state, report);
     absence->count += result.is_new_absence;
-    if (verdict == VERDICT_OUTVOTED && report->is_removal) {
+    /* The storage policy keeps some members beyond the delay, so there the time proves nothing. */
+    const bool is_removal =
+        report->is_of_majority || (report->is_removal && !node_state_keeps_dead_owners(state));
+    if (verdict == VERDICT_OUTVOTED && is_removal) {
         result.is_new_death = report->versions > absence->removed.versions_seen;
         result.was_removed = mark_advance(&absence->removed, state, report);
     }

@@ -24,6 +24,7 @@ struct death_report {
     uint64_t reporter;    /* its name hash, or 0 if unknown */
     bool had_majority;    /* as far as the report says */
     bool is_removal;      /* it has also removed this node from its ring */
+    bool is_of_majority;  /* and says that a majority decided that (owner_removals.h) */
     uint32_t versions;    /* one more than the version declared dead; 0 for an earlier generation */
     uint64_t dead_ns;     /* for at least this long */
     uint64_t returned_ns; /* when it saw this node return, or 0 if it has not */

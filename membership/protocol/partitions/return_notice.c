@@ -43,6 +43,7 @@ void return_notices_add(struct return_notices *notices, struct node_state *state
      * arrive late because a partition has just begun, before this node knows its side. If a real
      * majority missed the restart, any later majority includes a member that says so. */
     const bool had_majority = has_earlier && entry->kind == NOTICE_RETURNED && entry->had_majority;
+    const bool was_removed = has_earlier && entry->was_removed;
     entry = entry != NULL ? entry : take(notices, state);
     if (entry == NULL) {
         return;
@@ -50,6 +51,7 @@ void return_notices_add(struct return_notices *notices, struct node_state *state
     *entry = *notice;
     entry->dead_ms = earlier_ms > notice->dead_ms ? earlier_ms : notice->dead_ms;
     entry->was_kept &= earlier_ms == 0;
+    entry->was_removed |= was_removed;
     entry->had_majority |= had_majority;
     entry->tries = 0;
     entry->returned_ns = state->now_ns;
@@ -109,6 +111,7 @@ static void transmit(struct return_notice *notice, struct node_state *state,
         .age_ms = notice->dead_ms,
         .notice = {.kind = notice->kind,
                    .was_kept = notice->was_kept,
+                   .was_removed = notice->was_removed,
                    .had_majority = notice->had_majority,
                    .states_majority = true,
                    .has_voters = true,

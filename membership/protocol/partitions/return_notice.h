@@ -24,7 +24,7 @@ struct return_notice {
     uint32_t dead_ms;
     uint16_t quorum; /* the smallest majority of this node's list of owners */
     uint8_t kind;    /* NOTICE_RETURNED or NOTICE_FOUND */
-    bool was_kept, had_majority;
+    bool was_kept, was_removed, had_majority;
     uint8_t tries;
 };
 

@@ -174,7 +174,7 @@ Test(flap_damping, the_operator_decides_on_the_ring_state) {
 Test(flap_damping, a_hold_survives_new_fields_new_tokens_and_a_new_generation) {
     struct cluster *cluster = formed(606, 4);
     struct membership *membership = cluster->nodes[2].membership;
-    membership->flap_damping.is_choosing_tokens = true;
+    membership->place.is_choosing_tokens = true;
     call(cluster, 2, 1, HENGE_DEAD);
     cluster_run(cluster, 100 * NS_PER_MS);
     for (int round = 0; round < 2; round++) { /* the first one completes the choice of tokens */
