@@ -70,14 +70,14 @@ static void cache_of_two(struct cluster *cluster) {
     (void)act_add(cluster, ROLE_PLAIN, "", 0);
 }
 
-/* Six storage servers are replaced under new names, half a removal delay apart. */
+/* Six storage servers are replaced under new names, several within one removal delay. */
 static void new_names(struct cluster *cluster) {
     for (uint32_t i = 0; i < 6; i++) {
         (void)act_add(cluster, ROLE_PLAIN, "", 0);
         cluster_wait(cluster, 12);
         act_retire(cluster, cluster->servers[i], STOP_TERM);
         cluster->servers[i]->fate = FATE_REPLACED;
-        cluster_wait(cluster, REMOVAL_DELAY_PERIODS / 2 - 12);
+        cluster_wait(cluster, REMOVAL_DELAY_PERIODS / 3);
     }
 }
 

@@ -1,9 +1,10 @@
 /* tools/sim/history/random_shape.c - draws the cluster of a random history. See script.h. */
 #include "base/clock.h"
+#include "base/min_max.h"
 #include "tools/sim/history/operator/choices.h"
 #include "tools/sim/history/script.h"
 
-enum { DAYS_PERCENT = 3, DAYS_PERIOD_MS = 30000 };
+enum { DAYS_PERCENT = 1, DAYS_PERIOD_MS = 30000 };
 
 /* Small clusters have the fewest votes to spare, and are the cheapest to simulate. */
 static uint32_t any_size(struct random *random) {
@@ -28,18 +29,18 @@ static void assign_roles(struct random *random, uint32_t count, struct cluster_s
 }
 
 struct cluster_shape random_shape(uint64_t seed, uint32_t members, uint64_t *duration_ns_out) {
-    static const uint32_t periods_ms[] = {1000, 2000, 5000, 5000, 5000};
+    static const uint32_t periods_ms[] = {1000, 2000, 3000, 4000, 5000};
     struct random random = random_of_seed(seed);
     struct cluster_shape shape = {.seeds = between(&random, 2, MACHINE_SEEDS_MAX)};
     const bool lasts_days = chance(&random, DAYS_PERCENT);
-    const uint32_t size = lasts_days ? between(&random, 2, 6) : any_size(&random);
+    const uint32_t size = lasts_days ? between(&random, 2, 4) : any_size(&random);
     shape.period_ms = lasts_days ? DAYS_PERIOD_MS : periods_ms[between(&random, 0, 4)];
     shape.is_storage = chance(&random, 50);
     shape.has_data_dirs = chance(&random, shape.is_storage ? 85 : 50);
     shape.forgets_dead = !shape.is_storage && chance(&random, 25);
     shape.zones = chance(&random, 50) ? 3 : 0;
-    const uint64_t periods =
-        lasts_days ? between(&random, 6000, 12000) : between(&random, 1500, 3000);
+    const uint64_t periods = lasts_days ? between(&random, 6000, 7000)
+                                        : between(&random, 1000, 1800) * 6 / max_of(size, 6U);
     *duration_ns_out = periods * shape.period_ms * NS_PER_MS;
     assign_roles(&random, members != 0 ? members : size, &shape);
     return shape;

@@ -82,7 +82,9 @@ void act_found(struct cluster *cluster) {
 }
 
 struct server *act_add(struct cluster *cluster, enum role role, const char *zone, uint32_t side) {
+    const bool gets_vote = side == 0 && cluster_keeps_majority(cluster, 0, 0);
     struct server *server = cluster_add(cluster, role, zone);
+    server->may_lack_vote = !gets_vote;
     cluster_note(cluster, "  add %s%s", server->machine.name, side != 0 ? " on the far side" : "");
     machine_set_side(&server->machine, side);
     cluster->substitutes[role]++;
@@ -122,9 +124,12 @@ void act_start(struct cluster *cluster, struct server *server, enum disk disk) {
     } else if ((disk == DISK_WIPED || disk == DISK_NEW) && cluster->shape.has_data_dirs) {
         directory_clear(machine->data_dir);
     }
-    boot(cluster, server);
     /* One that was replaced meanwhile is a newcomer, and can be a substitute in turn. */
-    cluster->substitutes[server->role] += server->fate == FATE_AWAY;
+    if (server->fate == FATE_AWAY) {
+        server->may_lack_vote = machine->side != 0 || !cluster_keeps_majority(cluster, 0, 0);
+        cluster->substitutes[server->role]++;
+    }
+    boot(cluster, server);
     server->fate = FATE_MEMBER;
     server->may_be_dropped = false;
     seeds_refresh(cluster);

@@ -9,6 +9,8 @@
 #include <stdlib.h>
 
 enum { SEED_OPERATOR = 1, SEED_FLEET };
+/* The table also holds the members that have left recently. */
+enum { MEMBERS_MAX = 16 * CLUSTER_MEMBERS_MAX };
 
 static const struct {
     const char *prefix, *role;
@@ -36,7 +38,7 @@ void cluster_configure(const struct cluster_shape *shape, struct henge_config *c
     config->nodes_max = 1;
     config->readers_max = 8;
     config->receive_buffers = 128;
-    config->members_max = CLUSTER_SERVERS_MAX;
+    config->members_max = MEMBERS_MAX;
     config->vnodes = shape->is_storage ? 32 : 4; /* few tokens would forbid most removals */
     set_number(config, "probe.period_ms", period_ms);
     set_number(config, "dead_shown_s", DEAD_SHOWN_PERIODS * period_ms / 1000);
@@ -153,7 +155,8 @@ bool cluster_keeps_majority(const struct cluster *cluster, uint32_t leaving, uin
     for (uint32_t i = 0; i < cluster->servers_count; i++) {
         const struct server *server = cluster->servers[i];
         if (server_is_owner(server) && server->fate <= FATE_LOST) {
-            *(runs_on(server, 0) ? &present : &absent) += 1;
+            present += runs_on(server, 0) && !server->may_lack_vote;
+            absent += !runs_on(server, 0);
         }
     }
     return present > absent + leaving + 2 * dying;

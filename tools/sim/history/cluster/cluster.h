@@ -2,8 +2,8 @@
  * the operator has done with each server. The actions write this record, and the judge compares the
  * nodes with it.
  *
- * Times are in probe periods, and the nodes' timers are set in proportion. A history with a long
- * period thus covers days for the price of an hour. One thread. */
+ * Times are in probe periods, and the nodes' timers are set in proportion. A long period thus
+ * makes a history of days affordable. One thread. */
 #ifndef TOOLS_SIM_HISTORY_CLUSTER_CLUSTER_H
 #define TOOLS_SIM_HISTORY_CLUSTER_CLUSTER_H
 
@@ -39,6 +39,7 @@ struct server {
     enum role role;
     enum fate fate;
     bool has_backup;
+    bool may_lack_vote;  /* it has joined since the last majority that is known for certain */
     bool may_be_dropped; /* it is dead, and needs no further substitute to stop counting */
 };
 

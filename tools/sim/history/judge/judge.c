@@ -108,6 +108,18 @@ static void judge_removals(struct cluster *cluster) {
     }
 }
 
+/* Call this when the nodes have had time to confirm their newcomers. */
+static void note_votes(struct cluster *cluster) {
+    const struct servers nodes = cluster_side(cluster, 0);
+    bool has_majority = true;
+    for (uint32_t i = 0; i < nodes.count; i++) {
+        has_majority &= henge_node_has_majority(nodes.all[i]->machine.node);
+    }
+    for (uint32_t i = 0; i < nodes.count && has_majority; i++) {
+        nodes.all[i]->may_lack_vote = false;
+    }
+}
+
 static void note_recovery(struct cluster *cluster) {
     cluster_note(cluster, "all %u members read OK", cluster_count(cluster, FATE_MEMBER));
     change_fates(cluster, FATE_LOST, FATE_DEPARTED);
@@ -115,10 +127,13 @@ static void note_recovery(struct cluster *cluster) {
 }
 
 static void judge_agreement(struct cluster *cluster) {
-    (void)require(cluster, check_lists, LISTS_PATIENCE, FINDING_LISTS_DIFFER);
+    /* Two sides that have forgotten each other may each have dead owners left to forget. */
+    const uint32_t patience = LISTS_PATIENCE + (cluster->shape.forgets_dead ? FORGET_PERIODS : 0);
+    (void)require(cluster, check_lists, patience, FINDING_LISTS_DIFFER);
     (void)require(cluster, check_rings, PATIENCE, FINDING_RINGS_DIFFER);
-    (void)require(cluster, check_no_foreign, LISTS_PATIENCE, FINDING_FOREIGN_MEMBER);
-    (void)require(cluster, check_no_departed, LISTS_PATIENCE, FINDING_DEPARTED_COUNTS);
+    (void)require(cluster, check_no_foreign, patience, FINDING_FOREIGN_MEMBER);
+    (void)require(cluster, check_no_departed, patience, FINDING_DEPARTED_COUNTS);
+    note_votes(cluster);
 }
 
 void judge_review(struct cluster *cluster) {
@@ -151,10 +166,8 @@ void judge_partition(struct cluster *cluster, uint64_t begun_ns) {
     cluster_wait(cluster, SETTLE_PERIODS);
     const uint64_t periods =
         (cluster->fleet.now_ns - begun_ns) / NS_PER_MS / cluster->shape.period_ms;
-    /* A cache that forgets its dead gives up this guarantee, sooner if some were dead before. */
-    const bool may_have_forgotten =
-        cluster->shape.forgets_dead &&
-        (periods >= FORGET_PERIODS || cluster_count(cluster, FATE_LOST) > 0);
+    /* A cache that forgets its dead gives up this guarantee. */
+    const bool may_have_forgotten = cluster->shape.forgets_dead && periods >= FORGET_PERIODS;
     if (!may_have_forgotten && !check_one_majority(cluster, &detail)) {
         report(cluster, FINDING_TWO_MAJORITIES, &detail);
     }

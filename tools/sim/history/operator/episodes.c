@@ -162,6 +162,17 @@ static void split(struct cluster *cluster) {
     act_reconnect(cluster);
 }
 
+/* Tests what a rollout leaves of the memory of the dead. */
+static void roll_out_and_split(struct cluster *cluster) {
+    if (cluster_count(cluster, FATE_AWAY) == 0) {
+        crash_some(cluster);
+        judge_review(cluster);
+    }
+    maintain_roll_out(cluster);
+    judge_review(cluster);
+    split(cluster);
+}
+
 static void rest(struct cluster *cluster) {
     cluster_wait(cluster, between(&cluster->random, 50, 300));
 }
@@ -179,8 +190,12 @@ void episode_run(struct cluster *cluster) {
                                               {recreate_many, 2},
                                               {fail_power, 3},
                                               {miss_work, 8},
-                                              {split, 9},
+                                              {split, 6},
                                               {rest, 3}};
+    if (chance(&cluster->random, 7)) { /* its reviews need a network without loss */
+        roll_out_and_split(cluster);
+        return;
+    }
     const bool is_lossy = chance(&cluster->random, 12);
     if (is_lossy) {
         act_set_loss(cluster, between(&cluster->random, 1, LOSS_PERCENT_MAX));

@@ -70,18 +70,25 @@ void maintain_roll_out(struct cluster *cluster) {
     const enum disk disk = chance(random, 40) ? DISK_KEPT : between(random, DISK_MOVED, DISK_NEW);
     const uint32_t down_ms = any_gap_ms(cluster) / 2;
     const uint32_t gap_ms = any_gap_ms(cluster);
+    const uint32_t batch = chance(random, 70) ? 1 : between(random, 1, group.count);
     const bool forgets = disk >= DISK_WIPED || !cluster->shape.has_data_dirs;
-    const bool is_hasty =
-        gap_ms < INFORMED_PERIODS * cluster->shape.period_ms || cluster->fleet.loss_percent > 0;
+    const bool is_hasty = batch > 1 || gap_ms < INFORMED_PERIODS * cluster->shape.period_ms ||
+                          cluster->fleet.loss_percent > 0;
     /* Some node has to remember the cluster. */
     if (forgets && group.count == side_count && (is_hasty || side_count == 1)) {
         group.count--;
     }
-    cluster_note(cluster, "restart %u members, %u ms apart", group.count, down_ms + gap_ms);
-    for (uint32_t i = 0; i < group.count; i++) {
-        act_stop(cluster, group.all[i], stop);
+    cluster_note(cluster, "restart %u members, %u at a time, %u ms apart", group.count, batch,
+                 down_ms + gap_ms);
+    for (uint32_t first = 0; first < group.count; first += batch) {
+        const uint32_t end = min_of(first + batch, group.count);
+        for (uint32_t i = first; i < end; i++) {
+            act_stop(cluster, group.all[i], stop);
+        }
         cluster_wait_ms(cluster, down_ms);
-        act_start(cluster, group.all[i], disk);
+        for (uint32_t i = first; i < end; i++) {
+            act_start(cluster, group.all[i], disk);
+        }
         cluster_wait_ms(cluster, gap_ms);
     }
 }
