@@ -32,3 +32,8 @@ henge_sim_test(sim_command TIER ci SANITIZED long
 henge_sim_test(sim_swarm_sample TIER quick PROGRAM henge_sim ARGUMENTS --swarm --seeds 30 --shrink 20)
 henge_seeds(seeds 300)
 henge_sim_test(sim_swarm TIER ci PROGRAM henge_sim ARGUMENTS --swarm --seeds ${seeds} --shrink 20)
+
+# Histories of maintenance: their judge, and their command line.
+henge_unit_test(test_history_judge TIER quick SOURCES test_history_judge.c LINK sim_history)
+henge_sim_test(sim_history_command TIER ci SANITIZED long
+    SCRIPT history.sh ARGUMENTS ${PROJECT_BINARY_DIR}/tools/henge-sim ${PROJECT_SOURCE_DIR})

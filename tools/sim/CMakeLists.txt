@@ -59,7 +59,7 @@ set(admin_sources common/clock.c common/json_tools.c common/utf8.c events/former
     events/known_members.c support/log.c)
 list(TRANSFORM admin_sources PREPEND ${PROJECT_SOURCE_DIR}/admin/)
 add_library(sim_history STATIC
-    history/directed.c history/history.c history/random_shape.c
+    history/directed.c history/history.c history/random_shape.c history/settings.c
     history/operator/episodes.c history/operator/maintenance.c
     history/judge/checks.c history/judge/judge.c
     history/cluster/actions.c history/cluster/cluster.c history/cluster/findings.c

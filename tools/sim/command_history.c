@@ -130,7 +130,7 @@ int command_run_histories(const struct command *command) {
         options.seed = command->seed + i;
         command_prepare_last_words(command, options.seed);
         if (!history_run(&options, &result)) {
-            fprintf(stderr, "henge-sim: %s\n", result.problem);
+            fprintf(stderr, "henge-sim: set: %s\n", result.problem);
             return SIM_EXIT_ERROR;
         }
         print_result(command, options.seed, &result);

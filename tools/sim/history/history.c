@@ -4,27 +4,13 @@
 #include "tools/sim/history/cluster/actions.h"
 #include "tools/sim/history/operator/choices.h"
 #include "tools/sim/history/operator/episodes.h"
-#include <string.h>
+#include "tools/sim/history/settings.h"
 
 enum {
     REPAIR_PERCENT = 25,
     /* More names and addresses than any episode uses. */
     EPISODE_SERVERS_MAX = 8 * CLUSTER_MEMBERS_MAX
 };
-
-static bool apply_settings(const struct history_options *options, struct henge_config *config,
-                           char problem[HENGE_REASON_BYTES]) {
-    for (size_t i = 0; i < options->settings_count; i++) {
-        const char *pair = options->settings[i], *equals = strchr(pair, '=');
-        char key[HENGE_REASON_BYTES];
-        snprintf(key, sizeof(key), "%.*s", (int)(equals - pair), pair);
-        if (henge_config_set(config, key, equals + 1, problem, HENGE_REASON_BYTES) != HENGE_OK) {
-            return false;
-        }
-    }
-    snprintf(config->name, sizeof(config->name), "any");
-    return henge_config_validate(config, problem, HENGE_REASON_BYTES) == HENGE_OK;
-}
 
 static void describe(const struct cluster *cluster) {
     const struct cluster_shape *shape = &cluster->shape;
@@ -56,11 +42,11 @@ static void run_episodes(struct cluster *cluster, const struct history_options *
 bool history_run(const struct history_options *options, struct history_result *result_out) {
     struct henge_config config;
     uint64_t duration_ns = 0;
-    const struct cluster_shape shape =
-        options->script != NULL ? options->script->shape
-                                : random_shape(options->seed, options->members, &duration_ns);
-    cluster_configure(&shape, &config);
-    if (!apply_settings(options, &config, result_out->problem)) {
+    struct cluster_shape shape = options->script != NULL
+                                     ? options->script->shape
+                                     : random_shape(options->seed, options->members, &duration_ns);
+    if (!history_configure(options->settings, options->settings_count, &shape, &config,
+                           result_out->problem)) {
         return false;
     }
     struct cluster *cluster =

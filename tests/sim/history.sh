@@ -1,0 +1,37 @@
+#!/usr/bin/env bash
+# history.sh HENGE-SIM ROOT: the command line of henge sim --history. A seed is the same history in
+# every process, whatever has run before it.
+. "$2/tests/checks/common.sh"
+sim=$1
+
+expect 2 'cannot be combined with --swarm' "$sim" --history --swarm
+expect 2 'a history has 2..30 nodes, not 31' "$sim" --history --nodes 31
+expect 2 'choose one of: quick-restarts' "$sim" --history --scenario crash
+expect 2 'a named history cannot' "$sim" --history --scenario new-names --nodes 4
+expect 2 'requires --history' "$sim" --logs
+expect 2 'no.such.key' "$sim" --history --set no.such.key=1
+expect 2 'data_dir does not apply to a history' "$sim" --history --set data_dir=/
+expect 2 'too small' "$sim" --history --set members_max=5
+
+# These only compare runs, so a wrong state is no failure.
+history() {
+    "$sim" --history --nodes 4 --duration 20m "$@" || [ $? -eq 1 ]
+}
+history --seeds 6 --json >"$scratch/together"
+for seed in 1 2 3 4 5 6; do
+    history --seed $seed --json
+done >"$scratch/apart"
+said=$(diff "$scratch/together" "$scratch/apart") || fail "a seed is not one history"
+said=$(grep -o '"trace_hash":"[0-9a-f]*"' "$scratch/apart" | sort -u)
+[ "$(wc -l <<<"$said")" -eq 6 ] || fail "six seeds are not six histories"
+
+hash=$(sed -n '1s/.*"trace_hash":"\([0-9a-f]*\)".*/\1/p' "$scratch/apart")
+expect 0 "trace hash $hash" history --seed 1 --logs
+expect 0 'all 4 members read OK' history --seed 1
+expect 0 'storage policy' history --set ring.policy=storage
+expect 0 'cache policy' history --set ring.policy=cache
+
+# Departed members that stay in the table for a day are a wrong state that a setting can cause.
+expect 1 'seed 1 FAILS: henge sim --seed 1 --scenario other-role --history --set' \
+    "$sim" --history --scenario other-role --set dead_shown_s=86400
+finish
