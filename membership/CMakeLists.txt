@@ -1,7 +1,7 @@
 # The protocol, without I/O.
 henge_room(membership
     SOURCES
-        diagnosis.c majority.c membership.c messages.c own_record.c owner_saving.c
+        diagnosis.c membership.c messages.c own_record.c
         ownership.c reactions.c reports.c returns.c step.c topology.c
         detector/datagram_path.c detector/detector.c detector/indirect.c detector/late_answers.c
         detector/path_checks.c detector/path_connections.c detector/path_list.c
@@ -10,6 +10,10 @@ henge_room(membership
         detector/notify.c detector/own_liveness.c detector/peer_interning.c detector/peers.c
         detector/probe.c detector/reachability.c detector/receive.c detector/schedule.c
         detector/send.c detector/timeouts.c
+        owners/departures.c owners/inheritance.c owners/list_changes.c owners/majority.c
+        owners/own_side.c owners/owner_removals.c owners/owner_sync.c owners/owners.c
+        owners/quorum_check.c owners/removal_plan.c owners/replacements.c owners/saving.c
+        owners/storage_policy.c owners/verify.c
         protocol/dissemination/anti_entropy.c protocol/dissemination/broadcast.c
         protocol/dissemination/comparison.c protocol/dissemination/death_times.c
         protocol/dissemination/gossip.c protocol/dissemination/gossip_send.c
@@ -27,22 +31,17 @@ henge_room(membership
         protocol/liveness/refutation.c
         protocol/liveness/slow_reports.c protocol/liveness/stale_peer_check.c
         protocol/liveness/suspicion_check.c
-        protocol/ownership/owner_sync.c protocol/ownership/removal_plan.c
-        protocol/ownership/owner_removals.c
-        protocol/partitions/absence.c protocol/partitions/departures.c
-        protocol/partitions/inheritance.c
-        protocol/partitions/older_peers.c protocol/partitions/own_side.c
-        protocol/partitions/return_notice.c protocol/partitions/quorum_check.c
-        protocol/partitions/stale_reports.c protocol/partitions/verdict.c
+        protocol/partitions/absence.c protocol/partitions/older_peers.c
+        protocol/partitions/return_notice.c protocol/partitions/stale_reports.c
         protocol/placement/census.c protocol/placement/cluster_vote.c
         protocol/placement/ring_spread.c protocol/placement/topology_log.c
         protocol/placement/topology_spread.c
-        rules/majority.c rules/profile.c rules/removal_limits.c
+        rules/majority.c rules/profile.c rules/removal_limits.c rules/verdict.c
         state/change.c state/cluster_merge.c state/dead_owners.c state/dissemination_bound.c
         state/forgetting.c state/installed_ring.c state/isolation.c state/leave_proof.c state/member_interning.c
         state/merge.c state/missing.c state/node_state.c state/owner_list.c
         state/precedence.c state/record.c state/record_marks.c
-        state/record_store.c state/replacements.c state/reporter_limits.c state/suspicion.c
+        state/record_store.c state/reporter_limits.c state/suspicion.c
         state/suspicion_scan.c state/table.c state/targets.c
         state/tombstones.c state/topology_blob.c
         wire/byte_delta.c wire/owners_wire.c wire/probe_wire.c wire/ring_wire.c wire/wire.c

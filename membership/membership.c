@@ -27,14 +27,13 @@ struct membership *membership_create(const struct membership_settings *settings,
     anti_entropy_init(&membership->anti_entropy, memory, store);
     broadcasts_init(&membership->broadcasts, state);
     join_init(&membership->join, memory);
-    own_side_init(&membership->own_side);
-    inheritance_init(&membership->inheritance);
     lazy_push_init(&membership->lazy_push);
     membership->eviction_notice.send_ns = TIME_NEVER;
     partition_healing_init(&membership->partition_healing, memory);
     membership->identity_queries.next_ns = TIME_NEVER;
     flap_damping_init(&membership->flap_damping);
-    if (!is_initialized || !own_record_create(membership, settings)) {
+    if (!is_initialized || !ownership_create(membership) ||
+        !own_record_create(membership, settings)) {
         membership_destroy(membership);
         return NULL;
     }
@@ -53,8 +52,7 @@ void membership_destroy(struct membership *membership) {
     }
     struct node_state *state = &membership->state;
     return_notices_deinit(&membership->return_notices, state);
-    own_side_deinit(&membership->own_side, state);
-    owner_sync_deinit(&membership->owner_sync, state);
+    owners_destroy(membership->owners);
     challenges_deinit(&membership->challenges, state);
     comparison_deinit(&membership->comparison, state);
     slow_reports_deinit(&membership->slow_reports, state);
@@ -78,7 +76,7 @@ void membership_reconfigure(struct membership *membership,
     struct node_state *state = &membership->state;
     state->now_ns = now_ns;
     if (settings->keeps_dead_owners && !state->settings.keeps_dead_owners) {
-        ownership_adopt_policy(membership);
+        owners_adopt_storage_policy(membership->owners);
     }
     node_state_reconfigure(state, settings);
     token_bucket_change(&membership->gossip.bucket, settings->packets_per_s,
@@ -100,7 +98,7 @@ void membership_wall_set(struct membership *membership, uint64_t wall_ms, uint64
 bool membership_wants_watermark(const struct membership *membership) {
     return (membership->state.suspicions.is_watermark_wanted ||
             membership->challenges.is_watermark_wanted ||
-            own_side_wants_watermark(&membership->own_side, &membership->state)) &&
+            owners_want_watermark(membership->owners)) &&
            membership->leave.state != LEAVE_DONE && !membership->state.has_yielded;
 }
 
@@ -157,7 +155,7 @@ void membership_paused(struct membership *membership, uint64_t gap_ns, uint64_t 
     if (now_ns - from_ns >= suspicion_min_ns(&membership->state)) {
         restart_name(membership);
         membership->name_conflict.pause_ns = now_ns;
-        own_side_paused(&membership->own_side, &membership->state);
+        owners_paused(membership->owners);
     }
 }
 
@@ -216,7 +214,7 @@ void membership_join(struct membership *membership, const struct henge_address *
             return;
         }
         restart_name(membership);
-        ownership_rejoin(membership);
+        owners_rejoined(membership->owners);
         membership->name_conflict.is_returning = true;
         /* No refutation could have reached this node while it was out of the cluster. */
         suspicions_thaw(&state->suspicions, left_ns, now_ns);
@@ -323,7 +321,7 @@ enum henge_status membership_evict_forgotten(struct membership *membership, uint
                                              uint64_t now_ns) {
     struct node_state *state = &membership->state;
     state->now_ns = now_ns;
-    const uint64_t generation = departures_evictable_generation(state, name_hash);
+    const uint64_t generation = owners_evictable_generation(membership->owners, name_hash);
     if (generation == 0 || !node_state_is_active(state) ||
         table_find(&state->table, name_hash) != NO_SLOT) {
         return HENGE_NOT_FOUND;
@@ -443,7 +441,7 @@ uint64_t membership_healing_until(const struct membership *membership) {
 
 bool membership_awaits_members(const struct membership *membership) {
     const struct node_state *state = &membership->state;
-    return missing_count(&state->owners.missing) + state->tombstones.count + state->table.joining >
+    return missing_count(&state->owners->missing) + state->tombstones.count + state->table.joining >
            0;
 }
 

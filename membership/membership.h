@@ -102,6 +102,8 @@ bool membership_has_role_majority(const struct membership *membership);
 /* The numbers behind membership_has_majority, for people. */
 struct head_count membership_head_count(const struct membership *membership);
 const struct owner_list *membership_owner_list(const struct membership *membership);
+/* Returns which invariant of the list is violated, or NULL. O(members). */
+const char *membership_verify_owners(const struct membership *membership);
 /* Call this when the ring's source has changed. With `is_placed`, the observer's is_placed_owner
  * names the owners from now on. O(members). */
 void membership_owners_changed(struct membership *membership, bool is_placed);

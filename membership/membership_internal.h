@@ -7,9 +7,7 @@
  *     membership.c   creation, commands and queries
  *     reports.c      detector report handlers
  *     returns.c      handles the return of a member that was considered dead
- *     majority.c     the list of owners, and this node's side of a partition
- *     ownership.c    the storage policy: which dead members stay in the ring
- *     owner_saving.c saves and restores the ring's owners
+ *     ownership.c    connects the list of owners (owners/owners.h)
  *     diagnosis.c    network faults, and differences between members
  *     topology.c     topology records and the census
  *     own_record.c   this node's own record
@@ -19,6 +17,7 @@
 #ifndef MEMBERSHIP_MEMBERSHIP_INTERNAL_H
 #define MEMBERSHIP_MEMBERSHIP_INTERNAL_H
 
+#include "membership/owners/owners.h"
 #include "membership/protocol/dissemination/anti_entropy.h"
 #include "membership/protocol/dissemination/broadcast.h"
 #include "membership/protocol/liveness/challenge.h"
@@ -37,12 +36,7 @@
 #include "membership/protocol/lifecycle/place.h"
 #include "membership/protocol/liveness/refutation.h"
 #include "membership/protocol/lifecycle/resumption.h"
-#include "membership/protocol/ownership/owner_sync.h"
-#include "membership/protocol/ownership/owner_removals.h"
 #include "membership/protocol/partitions/absence.h"
-#include "membership/protocol/partitions/departures.h"
-#include "membership/protocol/partitions/inheritance.h"
-#include "membership/protocol/partitions/own_side.h"
 #include "membership/protocol/partitions/return_notice.h"
 #include "membership/protocol/partitions/stale_reports.h"
 #include "membership/protocol/placement/ring_spread.h"
@@ -72,9 +66,7 @@ struct membership {
     bool is_not_serving;
     /* A record with the real token choices while place.h hides them, and otherwise NULL. */
     struct record *hidden_choices;
-    bool is_unreachable;     /* REPORT_REACHABLE */
-    uint64_t review_ns;      /* the earliest time for the next review of the list of owners */
-    uint64_t outnumbered_ns; /* the last step without a majority, for the storage policy */
+    bool is_unreachable; /* REPORT_REACHABLE */
 
     struct absence absence;
     struct anti_entropy anti_entropy;
@@ -82,23 +74,19 @@ struct membership {
     struct challenges challenges;
     struct comparison comparison;
     struct death_times death_times;
-    struct departure_queries departure_queries;
     struct eviction_notice eviction_notice;
     struct flap_damping flap_damping;
     struct gossip gossip;
-    struct inheritance inheritance;
     struct join join;
     struct lazy_push lazy_push;
     struct leave leave;
     struct load_shedding load_shedding;
     struct name_conflict name_conflict;
-    struct own_side own_side;
-    struct owner_sync owner_sync;
+    struct owners *owners;
     struct partition_healing partition_healing;
     struct ring_place place;
     struct recent_returns recent_returns;
     struct refutation refutation;
-    struct owner_removals removals;
     struct return_notices return_notices;
     struct ring_spread ring_spread;
     struct seed_locator seed_locator;
@@ -143,20 +131,11 @@ void returns_receive_notice(struct membership *membership, const struct update *
                             const struct record_fields *fields,
                             const struct incoming_message *incoming);
 
-/* majority.c */
-
-void majority_receive(struct membership *membership, struct incoming_message *incoming);
-void majority_step(struct membership *membership, uint64_t watermark_ns);
-uint64_t majority_deadline(const struct membership *membership);
-
 /* ownership.c */
 
-void ownership_step(struct membership *membership);
-uint64_t ownership_deadline(const struct membership *membership);
-/* Call this when a node that had left or been evicted joins again. */
-void ownership_rejoin(struct membership *membership);
-/* Call this just before a running node switches to the storage policy. */
-void ownership_adopt_policy(struct membership *membership);
+/* Creates membership->owners. Returns false if out of memory. */
+bool ownership_create(struct membership *membership);
+void ownership_step(struct membership *membership, uint64_t watermark_ns);
 
 /* messages.c */
 

@@ -135,8 +135,7 @@ static void receive_compare(struct membership *membership, struct incoming_messa
         comparison_receive(&membership->comparison, &membership->state, incoming, &compared);
     if (slot != NO_SLOT) {
         (void)anti_entropy_peer_ring(&membership->anti_entropy, slot, compared.has_other_ring);
-        owner_sync_compared(&membership->owner_sync, &membership->state,
-                            &membership->anti_entropy.pulls, slot, &compared);
+        owners_compared(membership->owners, slot, &compared);
     }
 }
 
@@ -330,7 +329,7 @@ static void receive_identity_reply(struct membership *membership,
     if (!identity_answer_get(state, incoming, &answer)) {
         return;
     }
-    own_side_answered(&membership->own_side, &answer);
+    owners_answered(membership->owners, &answer);
     if (answer.update.name_hash == state->name_hash) {
         const struct conflict_outcome outcome =
             name_conflict_answered(&membership->name_conflict, state, &answer);
@@ -384,10 +383,8 @@ static void dispatch(struct membership *membership, struct incoming_message *inc
         broadcast_receive(&membership->broadcasts, state, incoming);
         return;
     case MESSAGE_DEPARTURE_QUERY:
-        departures_receive_query(state, incoming);
-        return;
     case MESSAGE_OWNERS:
-        majority_receive(membership, incoming);
+        owners_receive(membership->owners, incoming);
         return;
     case MESSAGE_RING:
         if (membership_topology(membership) == NULL) {
@@ -465,7 +462,7 @@ void membership_receive(struct membership *membership, const uint8_t *message, s
         return;
     }
     state->isolation.received_ns = now_ns;
-    inheritance_heard(&membership->inheritance, incoming.header.source_name_hash);
+    owners_heard(membership->owners, incoming.header.source_name_hash);
     note_contact(membership, &incoming);
     leave_resend(&membership->leave, state, &incoming);
     dispatch(membership, &incoming);

@@ -270,8 +270,7 @@ void own_record_keep_choices(struct membership *membership, const uint8_t *choic
 static bool may_resume(const struct membership *membership) {
     const struct node_state *state = &membership->state;
     if (node_state_keeps_dead_owners(state)) {
-        const uint64_t met_ns = time_earlier(membership->inheritance.met_ns, state->now_ns);
-        return state->now_ns - met_ns < owner_removals_authority_delay_ns(state);
+        return !owners_may_have_removed(membership->owners);
     }
     return state->now_ns - state->created_ns < state->settings.removal_delay_ns;
 }

@@ -1,80 +1,108 @@
-/* membership/ownership.c - the storage policy: which dead members stay in the ring. Connects
- * owner_removals.h and owner_sync.h to this node's majority. */
+/* membership/ownership.c - connects the list of owners (owners/owners.h): carries out its
+ * decisions, and forwards the commands and queries of membership.h. */
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
-#include "membership/state/owner_list.h"
 
-/* Returns since when this node has had a majority, or TIME_NEVER. That of a few voters means
- * nothing once they have met a larger cluster. */
-static uint64_t follow_majority(struct membership *membership) {
-    const struct owner_list *list = &membership->state.owners;
-    const struct side_history *history = &membership->own_side.history;
-    if (history->current != SIDE_MAJORITY ||
-        list->groups[GROUP_VOTERS].alive <= owner_list_newcomers(list)) {
-        membership->outnumbered_ns = membership->state.now_ns;
-        return TIME_NEVER;
-    }
-    /* A pause or an absence shows afterward that the majority was lost. */
-    return time_later(membership->outnumbered_ns,
-                      time_later(history->lacked_majority_ns, membership->inheritance.met_ns));
+/* Decisions. */
+
+static void merge(void *membership, const struct update *update, enum merge_origin origin) {
+    (void)membership_merge(membership, update, origin);
 }
 
-static void merge_removal(struct membership *membership, uint32_t slot, enum merge_origin origin) {
-    const struct member *member = member_at(&membership->state, slot);
-    struct update removal = {.name_hash = member->record->name_hash,
-                             .liveness = member_liveness(member)};
-    removal.liveness.is_removed = true;
-    (void)membership_merge(membership, &removal,
-                           origin); /* if out of memory, the next review retries */
+static void apply(void *membership, const struct update *update,
+                  const struct incoming_message *incoming) {
+    struct record_fields scratch;
+    (void)membership_apply(membership, update, &scratch, MERGE_SYNC, incoming);
 }
 
-static void remove_owner(void *membership, uint32_t slot) {
-    merge_removal(membership, slot, MERGE_DETECTED);
-}
-
-static void drop_owner(void *context, uint32_t slot) {
-    struct membership *membership = context;
-    owner_list_drop(&membership->state, member_at(&membership->state, slot)->record->name_hash);
+static void forget(void *membership, uint32_t slot) {
     membership_forget(membership, slot);
-    own_side_update(&membership->own_side, &membership->state);
 }
 
-void ownership_step(struct membership *membership) {
-    struct node_state *state = &membership->state;
-    const uint64_t majority_ns = follow_majority(membership);
-    owner_sync_follow_majority(state, majority_ns, owner_removals_authority_delay_ns(state));
-    owner_sync_step(&membership->owner_sync, state, &membership->anti_entropy.pulls,
-                    &membership->comparison, drop_owner, membership);
-    owner_removals_step(&membership->removals, state, majority_ns, remove_owner, membership);
+static void seek(void *context, const struct former_peer *peer) {
+    struct membership *membership = context;
+    partition_healing_former_add(&membership->partition_healing, &membership->state, peer);
 }
 
-uint64_t ownership_deadline(const struct membership *membership) {
-    const struct node_state *state = &membership->state;
-    return time_earlier(
-        owner_removals_deadline(&membership->removals, state),
-        owner_sync_deadline(&membership->owner_sync, state, &membership->anti_entropy.pulls));
+bool ownership_create(struct membership *membership) {
+    const struct owners_host host = {.context = membership,
+                                     .merge = merge,
+                                     .apply = apply,
+                                     .forget = forget,
+                                     .seek = seek,
+                                     .pulls = &membership->anti_entropy.pulls,
+                                     .comparison = &membership->comparison};
+    membership->owners = owners_create(&membership->state, &host);
+    return membership->owners != NULL;
 }
 
-/* Its table is out of date, so the members that are dead in it may long be back. */
-void ownership_rejoin(struct membership *membership) {
-    membership->outnumbered_ns = membership->state.now_ns;
-    membership->state.authority_ns = TIME_NEVER;
-    owner_sync_want(&membership->owner_sync, membership->state.now_ns);
+static bool has_met_members(const struct membership *membership) {
+    return membership->state.table.live_count > 0 &&
+           (membership->join.state != JOIN_IN_PROGRESS ||
+            !join_progress_is_incomplete(&membership->join.progress, &membership->state));
 }
 
-/* The dead members that have already left the ring must not return to it. */
-void ownership_adopt_policy(struct membership *membership) {
-    const struct node_state *state = &membership->state;
-    for (uint32_t slot = 1; slot < state->table.count; slot++) {
-        const struct member *member = member_at(state, slot);
-        if (member->record != NULL && member->status == HENGE_DEAD &&
-            !node_state_is_owner(state, slot)) {
-            merge_removal(membership, slot, MERGE_SYNC);
-        }
-    }
-    owner_sync_want(&membership->owner_sync, state->now_ns);
+void ownership_step(struct membership *membership, uint64_t watermark_ns) {
+    const struct owners_context context = {
+        .has_met_members = has_met_members(membership),
+        .claim = name_conflict_claim(&membership->name_conflict, &membership->state),
+        .watermark_ns = watermark_ns};
+    owners_step(membership->owners, &context);
+}
+
+/* Commands. */
+
+void membership_owners_changed(struct membership *membership, bool is_placed) {
+    owners_source_changed(membership->owners, is_placed);
+}
+
+bool membership_restore_missing(struct membership *membership, const struct missing_member *member,
+                                uint64_t now_ns) {
+    membership->state.now_ns = now_ns;
+    return owners_restore_missing(membership->owners, member);
+}
+
+void membership_stop_awaiting(struct membership *membership, uint64_t wall_ms) {
+    owners_stop_awaiting(membership->owners, wall_ms);
+}
+
+enum henge_status membership_restore_owners(struct membership *membership,
+                                            const struct saved_owners *saved, uint64_t now_ns) {
+    membership->state.now_ns = now_ns;
+    return owners_restore(membership->owners, saved);
+}
+
+/* Queries. */
+
+uint64_t membership_owners_digest(const struct membership *membership) {
+    return owners_saved_digest(membership->owners);
+}
+
+struct saved_owners *membership_save_owners(const struct membership *membership,
+                                            struct memory *memory) {
+    return owners_save(membership->owners, memory);
+}
+
+const struct owner_list *membership_owner_list(const struct membership *membership) {
+    return membership->state.owners;
+}
+
+const char *membership_verify_owners(const struct membership *membership) {
+    return owners_verify(membership->owners);
+}
+
+bool membership_has_majority(const struct membership *membership) {
+    return owners_have_majority(membership->owners);
+}
+
+bool membership_has_role_majority(const struct membership *membership) {
+    return owners_have_role_majority(membership->owners);
+}
+
+struct head_count membership_head_count(const struct membership *membership) {
+    return owners_head_count(membership->owners);
 }
 
 enum removal_limit membership_removal_limit(const struct membership *membership) {
-    return membership->removals.limit;
+    return owners_removal_limit(membership->owners);
 }

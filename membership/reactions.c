@@ -131,7 +131,7 @@ static void react(struct membership *membership, const struct merge_cause *cause
                   const struct merge_result *result) {
     if (result->outcome == MERGE_CHANGED) {
         react_to_change(membership, cause, result);
-        own_side_update(&membership->own_side, &membership->state);
+        owners_member_changed(membership->owners);
     }
     if (cause->incoming != NULL) {
         react_to_message(membership, cause, result);
@@ -259,9 +259,7 @@ static struct merge_result merge_received(struct membership *membership,
         returns_receive_notice(membership, update, fields_of(update, scratch), incoming);
         return (struct merge_result){.outcome = MERGE_SAME, .slot = NO_SLOT};
     }
-    if (origin == MERGE_SYNC &&
-        !owner_sync_receive(&membership->owner_sync, state, &membership->anti_entropy.pulls, update,
-                            incoming)) {
+    if (origin == MERGE_SYNC && !owners_accept_synced(membership->owners, update, incoming)) {
         return (struct merge_result){.outcome = MERGE_SAME, .slot = NO_SLOT};
     }
     const uint32_t repeated = merge_repeated_slot(state, update);

@@ -156,14 +156,18 @@ bool membership_report(struct membership *membership, const struct detector_repo
     state->now_ns = now_ns;
     switch (report->kind) {
     case REPORT_PROBE_FAILED:
-        membership->own_side.wants_quorum_check |= may_indicate_partition(state, member);
+        if (may_indicate_partition(state, member)) {
+            owners_probe_failed(membership->owners);
+        }
         if (is_current && member->version == report->version) {
             suspect(membership, member, slot);
             suspicion_probed(state, slot, report->flag, report->is_port_closed);
         }
         return true;
     case REPORT_PATH:
-        membership->own_side.wants_quorum_check |= is_current && fails_spot_check(member, report);
+        if (is_current && fails_spot_check(member, report)) {
+            owners_probe_failed(membership->owners);
+        }
         return true;
     case REPORT_PEER_ALIVE:
         note_alive(membership, member, report);

@@ -33,8 +33,8 @@ static void notice_schedule(struct membership *membership, const struct member *
     const uint64_t dead_ns = transition->before_age_ns;
     /* A router may reach both sides. If the majority had the member dead, its voters say so. */
     const bool had_majority =
-        owner_list_includes(state, owner_list_electorate(&state->owners), 0) &&
-        has_had_majority_since(&membership->own_side.history,
+        owner_list_includes(state->owners, owner_list_electorate(state->owners), 0) &&
+        has_had_majority_since(owners_side_history(membership->owners),
                                absence_relevant_since(state, dead_ns, state->now_ns));
     const struct return_notice notice = {
         .name_hash = member->record->name_hash,
@@ -44,7 +44,7 @@ static void notice_schedule(struct membership *membership, const struct member *
         .was_kept = was_kept(membership, member, dead_ns),
         .was_removed = transition->before.is_removed,
         .had_majority = had_majority,
-        .quorum = (uint16_t)(owner_list_electorate_size(&state->owners) / 2 + 1),
+        .quorum = (uint16_t)(owner_list_electorate_size(state->owners) / 2 + 1),
         .kind = is_refuted ? NOTICE_RETURNED : NOTICE_FOUND};
     return_notices_add(&membership->return_notices, state, &notice);
 }
@@ -65,23 +65,22 @@ static bool is_return(const struct node_state *state, const struct member *membe
 static bool is_from_other_side(const struct membership *membership, const struct member *member,
                                const struct member_transition *transition) {
     const struct node_state *state = &membership->state;
-    return transition->from == HELD_NOWHERE && !state->owners.is_forming &&
+    return transition->from == HELD_NOWHERE && !state->owners->is_forming &&
            (state->now_ns < recent_returns_settle_ns(&membership->recent_returns, state) ||
-            (state->owners.kinds[MISSING_DEAD] > 0 &&
+            (state->owners->kinds[MISSING_DEAD] > 0 &&
              has_run_for(state, member, 2 * dissemination_bound_ns(state))));
 }
 
 static void apply_report(struct membership *membership, const struct death_report *report) {
     struct node_state *state = &membership->state;
     const struct absence_result result =
-        absence_reported(&membership->absence, state, &membership->own_side.history,
+        absence_reported(&membership->absence, state, owners_side_history(membership->owners),
                          &membership->recent_returns, report);
     /* The node catches up on what it has missed, once the members have returned. */
     if (result.is_new_absence) {
         const uint64_t delay_ns = 2 * dissemination_bound_ns(state);
         death_times_want(&membership->death_times, state, report->reporter, delay_ns);
-        inheritance_begin(&membership->inheritance, state, delay_ns);
-        owner_sync_want(&membership->owner_sync, state->now_ns + delay_ns);
+        owners_were_absent(membership->owners, delay_ns);
     }
     if (result.was_removed) {
         place_lost(&membership->place, state);
@@ -94,10 +93,10 @@ static void apply_report(struct membership *membership, const struct death_repor
 static bool may_be_forgotten(const struct membership *membership, uint32_t slot,
                              const struct member_transition *transition) {
     const struct node_state *state = &membership->state;
-    return membership->own_side.history.current == SIDE_MINORITY &&
-           !inheritance_is_open(&membership->inheritance, state) &&
+    return owners_side_history(membership->owners)->current == SIDE_MINORITY &&
+           !owners_are_settling(membership->owners) &&
            transition->after.generation != transition->before.generation &&
-           owner_list_includes(state, GROUP_OWNERS, slot) &&
+           owner_list_includes(state->owners, GROUP_OWNERS, slot) &&
            has_run_for(state, member_at(state, slot),
                        SETTLING_PERIODS * state->settings.probe_period_ns);
 }
@@ -111,7 +110,7 @@ void returns_react(struct membership *membership, uint32_t slot,
     stale_reports_follow(&membership->recent_returns, state, slot, transition,
                          has_returned || is_from_other_side(membership, member, transition));
     if (has_returned) {
-        own_side_healed(&membership->own_side, state);
+        owners_healed(membership->owners);
     }
     if (may_be_forgotten(membership, slot, transition)) {
         apply_report(membership, &(struct death_report){.reporter = member->record->name_hash,
@@ -158,7 +157,8 @@ static bool is_from_majority(const struct membership *membership, const struct n
         return false;
     }
     if (!notice->states_majority) {
-        return older_peer_had_majority(state, &membership->own_side.history, notice, sender);
+        return older_peer_had_majority(state, owners_side_history(membership->owners), notice,
+                                       sender);
     }
     /* Even a claim that rests on a shorter list may be right, since owners may have left. */
     return notice->had_majority;

@@ -177,9 +177,7 @@ void membership_step(struct membership *membership, uint64_t now_ns, uint64_t wa
                        membership->join.state == JOIN_IN_PROGRESS);
         anti_entropy_step(&membership->anti_entropy, state);
         heal_partitions(membership);
-        majority_step(membership, watermark_ns);
-        ownership_step(membership);
-        departures_step(&membership->departure_queries, state);
+        ownership_step(membership, watermark_ns);
         death_times_step(&membership->death_times, state, &membership->anti_entropy.pulls);
         broadcast_step(&membership->broadcasts, state);
         topology_step(membership);
@@ -209,10 +207,7 @@ uint64_t membership_deadline(const struct membership *membership) {
         gossip_deadline(&membership->gossip),
         comparison_deadline(&membership->comparison),
         return_notices_deadline(&membership->return_notices),
-        is_gone ? TIME_NEVER : majority_deadline(membership),
-        is_gone ? TIME_NEVER : ownership_deadline(membership),
-        is_gone ? TIME_NEVER
-                : departures_deadline(&membership->departure_queries, &membership->state),
+        is_gone ? TIME_NEVER : owners_deadline(membership->owners),
         is_gone ? TIME_NEVER : death_times_deadline(&membership->death_times),
         is_gone ? TIME_NEVER : isolation_deadline(&membership->state),
         is_gone ? TIME_NEVER

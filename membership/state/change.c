@@ -5,7 +5,6 @@
 #include "membership/state/forgetting.h"
 #include "membership/state/leave_proof.h"
 #include "membership/state/node_state.h"
-#include "membership/state/replacements.h"
 #include "membership/state/suspicion.h"
 #include "membership/state/targets.h"
 
@@ -65,15 +64,6 @@ static void notify_observer(const struct node_state *state, const struct member_
     }
 }
 
-static void follow_owners(struct node_state *state, const struct member_change *report) {
-    const uint64_t name_hash = member_at(state, report->slot)->record->name_hash;
-    const bool is_new_name = report->is_new &&
-                             tombstones_find(&state->tombstones, name_hash) == NULL &&
-                             missing_find(&state->owners.missing, name_hash) == NULL;
-    owner_list_follow(state, report);
-    replacements_follow(state, report, is_new_name);
-}
-
 void change_member(struct node_state *state, uint32_t slot, const struct liveness *after,
                    struct record *record, const struct update *received,
                    enum change_origin origin) {
@@ -98,7 +88,7 @@ void change_member(struct node_state *state, uint32_t slot, const struct livenes
         report.generation_changed = report.before_generation != after->generation;
         report.payload_changed = record != NULL && is_other_payload(record, member->record);
         table_uncount(table, slot);
-        owner_list_uncount(state, slot);
+        state->listener.before_change(state->listener.context, slot);
         targets_remove(state, slot);
     }
     const bool is_same = !is_new && !report.generation_changed && member->version == after->version;
@@ -122,7 +112,7 @@ void change_member(struct node_state *state, uint32_t slot, const struct livenes
         table->fingerprint_since_ns = state->now_ns;
     }
     note_reporters(state, received, &report);
-    follow_owners(state, &report);
+    state->listener.after_change(state->listener.context, &report);
     follow_suspicion(state, slot, is_same);
     if (is_new || after->status >= HENGE_DEAD) {
         forgetting_plan(state, after->status >= HENGE_DEAD);
@@ -144,7 +134,7 @@ void change_death_age(struct node_state *state, uint32_t slot, uint64_t age_ns) 
                                          .before_generation = member_generation(member),
                                          .before_payload_version = member->record->payload_version};
     state->table.slots[slot].status_since = table_tick(state->now_ns - age_ns);
-    owner_list_redate(state, member->record->name_hash, age_ns);
+    state->listener.on_redated(state->listener.context, member->record->name_hash, age_ns);
     state->forget_ns = state->now_ns; /* the next pass reschedules its removal */
     notify_observer(state, &report);
 }

@@ -8,7 +8,7 @@ bool dead_owner_is_replaced(const struct node_state *state, uint32_t slot) {
         return false;
     }
     const struct missing_member *entry =
-        missing_find(&state->owners.missing, member->record->name_hash);
+        missing_find(&state->owners->missing, member->record->name_hash);
     return entry == NULL || entry->is_replaced;
 }
 
@@ -23,7 +23,7 @@ bool dead_owner_is_listed(const struct node_state *state, uint32_t slot) {
 
 uint32_t dead_owners_next(const struct node_state *state, uint32_t *index) {
     const struct missing_member *entry;
-    while ((entry = missing_next(&state->owners.missing, index)) != NULL) {
+    while ((entry = missing_next(&state->owners->missing, index)) != NULL) {
         const uint32_t slot = table_find(&state->table, entry->id.name_hash);
         if (slot != NO_SLOT && dead_owner_is_listed(state, slot)) {
             return slot;
@@ -46,14 +46,14 @@ uint64_t dead_owners_digest(const struct node_state *state) {
 }
 
 struct list_age dead_owners_age(const struct node_state *state) {
-    if (state->confirmed_ms == 0) {
+    if (state->owners->confirmed_ms == 0) {
         return (struct list_age){UINT64_MAX, UINT64_MAX};
     }
     /* Only a list that is the majority's now has the age 0, even if the clock was set back. */
-    const uint64_t now_ms = time_later(node_state_wall_ms(state), state->confirmed_ms + 1);
-    return (struct list_age){state->authority_ns <= state->now_ns ? 0
-                                                                  : now_ms - state->confirmed_ms,
-                             now_ms - state->founded_ms};
+    const uint64_t now_ms = time_later(node_state_wall_ms(state), state->owners->confirmed_ms + 1);
+    return (struct list_age){
+        state->owners->authority_ns <= state->now_ns ? 0 : now_ms - state->owners->confirmed_ms,
+        now_ms - state->owners->founded_ms};
 }
 
 /* The record of the generation that died may never have arrived. The one before is dead too. */

@@ -19,7 +19,7 @@ void isolation_paused(struct node_state *state, uint64_t gap_ns) {
 /* Losing routers does not isolate a node, unless the cluster consists of routers. */
 static uint32_t own_suspects(const struct node_state *state) {
     const struct suspicions *suspicions = &state->suspicions;
-    const struct head_count owners = state->owners.groups[GROUP_OWNERS];
+    const struct head_count owners = state->owners->groups[GROUP_OWNERS];
     const bool has_owners = owners.alive + owners.suspect > 0;
     uint32_t count = 0;
     for (uint32_t id = 0; id < suspicions->reached; id++) {

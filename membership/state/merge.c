@@ -113,7 +113,7 @@ static struct member_transition transition_of_unknown(const struct node_state *s
         .to = to, .after = update->liveness, .has_new_payload = to == HELD_IN_TABLE};
     const struct tombstones *tombstones = &state->tombstones;
     const struct tombstone *tombstone = tombstones_find(tombstones, update->name_hash);
-    const struct missing_member *entry = missing_find(&state->owners.missing, update->name_hash);
+    const struct missing_member *entry = missing_find(&state->owners->missing, update->name_hash);
     /* The list of owners knows more about a death than a tombstone from a peer's table. */
     if (entry != NULL && entry->kind == MISSING_DEAD &&
         (tombstone == NULL || tombstone->is_second_hand)) {
@@ -136,8 +136,8 @@ static struct member_transition transition_of_unknown(const struct node_state *s
 /* True if the member is DEAD only because this node has not heard of it since a restart. */
 static bool is_awaited(const struct node_state *state, uint32_t slot) {
     const struct missing_member *entry =
-        state->owners.kinds[MISSING_AWAITED] > 0
-            ? missing_find(&state->owners.missing, member_at(state, slot)->record->name_hash)
+        state->owners->kinds[MISSING_AWAITED] > 0
+            ? missing_find(&state->owners->missing, member_at(state, slot)->record->name_hash)
             : NULL;
     return entry != NULL && entry->kind == MISSING_AWAITED;
 }
@@ -172,7 +172,7 @@ static struct merge_result merge_tombstone(struct node_state *state, const struc
     if (update->proof.kind != PROOF_NONE) {
         tombstones_prove(&state->tombstones, update->name_hash, &update->proof);
     }
-    owner_list_follow_tombstone(state, update);
+    state->listener.on_tombstone(state->listener.context, update);
     if (update->liveness.generation > state->table.highest_generation) {
         state->table.highest_generation = update->liveness.generation;
     }

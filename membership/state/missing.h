@@ -1,7 +1,7 @@
 /* membership/state/missing.h - the members that this node expects back, by name.
  *
  * The table forgets a dead member after dead_shown_ns, and its tombstone expires later. This
- * container outlives both. It only stores the entries, which belong to owner_list.h. */
+ * container outlives both. It only stores the entries, which belong to membership/owners/. */
 #ifndef MEMBERSHIP_STATE_MISSING_H
 #define MEMBERSHIP_STATE_MISSING_H
 
@@ -37,6 +37,10 @@ struct missing_member {
     bool is_replaced;             /* replacements.h */
     bool owns_keys, is_confirmed; /* as in struct slot */
 };
+
+static inline bool missing_has_vote(const struct missing_member *entry) {
+    return entry->is_confirmed && !entry->is_replaced;
+}
 
 struct missing {
     struct memory *memory;

@@ -63,14 +63,10 @@ bool node_state_init(struct node_state *state, const struct membership_settings 
                             .created_ns = now_ns,
                             .wall_ns = now_ns,
                             .forget_ns = TIME_NEVER,
-                            .authority_ns = TIME_NEVER,
-                            .founded_ms = TIME_NEVER,
-                            .owners = {.is_forming = true, .first_proposal_ns = TIME_NEVER},
                             .isolation = {.received_ns = now_ns},
                             .replies = token_bucket_of(REPLY_PACKETS_PER_S, REPLY_PACKETS_BURST),
                             .notices = token_bucket_of(NOTICES_PER_S, NOTICES_BURST)};
     table_init(&state->table, memory, store, settings->members_max, now_ns);
-    missing_init(&state->owners.missing, memory);
     state->table.expected = settings->slots_expected;
     state->table.is_zone_blind = !state->settings.profile->is_zone_aware;
     uint32_t tombstones_max = settings->members_max * 2;
@@ -80,6 +76,5 @@ bool node_state_init(struct node_state *state, const struct membership_settings 
 
 void node_state_deinit(struct node_state *state) {
     tombstones_deinit(&state->tombstones);
-    missing_deinit(&state->owners.missing);
     table_deinit(&state->table);
 }

@@ -7,10 +7,9 @@
 
 #include "base/map.h"
 #include "base/random.h"
-#include "membership/rules/majority.h"
 #include "membership/rules/token_bucket.h"
 #include "membership/state/diagnosis.h"
-#include "membership/state/missing.h"
+#include "membership/state/owner_list.h"
 #include "membership/state/settings.h"
 #include "membership/state/table.h"
 #include "membership/state/tombstones.h"
@@ -70,38 +69,6 @@ struct isolation {
     bool is_frozen;       /* this node is not declaring deaths */
 };
 
-/* The list of owners (owner_list.h) counts these groups. Each contains the next. */
-enum group {
-    GROUP_MEMBERS,
-    GROUP_OWNERS,
-    GROUP_VOTERS, /* the owners that are neither newcomers nor replaced */
-    GROUP_ROLE,   /* the voters with this node's role */
-    GROUPS
-};
-
-struct owner_list {
-    struct head_count groups[GROUPS];
-    struct missing missing;
-    uint32_t kinds[MISSING_KINDS]; /* the number of entries of each kind */
-    uint32_t vacancies, replaced;  /* the entries that have a weight, by is_replaced */
-    uint32_t uncorroborated;       /* the entries of owners that have that mark */
-    uint32_t changes;              /* of the entries; wraps around */
-    bool is_placed;                /* an installed ring or a managed topology names the owners */
-    bool is_forming;               /* new owners need no confirmation yet */
-    uint64_t first_owner_ns;       /* when the list last ceased to be empty */
-    /* The changes that await confirmation. The first is TIME_NEVER if there are none. */
-    uint64_t first_proposal_ns, last_proposal_ns;
-};
-
-/* replacements.h */
-struct replacements {
-    uint32_t substitutes; /* new owners that have not replaced a dead one yet */
-    /* The last owner that joined while none was missing. Its generation is 0 once it has become a
-     * substitute, and its slot is 0 once that is confirmed. */
-    uint32_t spare_slot;
-    uint64_t spare_generation, spare_ns;
-};
-
 /* The members that follow this node in name hash order (targets.h). */
 enum { SUCCESSORS_MAX = 24 };
 
@@ -116,6 +83,18 @@ struct targets {
     uint64_t dead_due_ns; /* the earliest time at which to gossip to a DEAD member again */
 };
 
+/* Keeps the list of owners in step with the table and the tombstones. */
+struct table_listener {
+    void *context;
+    /* These two bracket each change of a member, except that a new one gets only the second. */
+    void (*before_change)(void *context, uint32_t slot);
+    void (*after_change)(void *context, const struct member_change *change);
+    /* A DEAD or LEFT has been merged for a member that is not in the table. */
+    void (*on_tombstone)(void *context, const struct update *update);
+    /* The time of a member's death has been corrected. */
+    void (*on_redated)(void *context, uint64_t name_hash, uint64_t age_ns);
+};
+
 struct node_state {
     struct membership_settings settings; /* without .self, which becomes slot 0 */
     struct membership_observer observer;
@@ -126,12 +105,8 @@ struct node_state {
     uint64_t now_ns;
     struct outbox *outbox;
     uint64_t created_ns;
-    uint64_t wall_ns;   /* the time at which settings.wall_ms was read */
-    uint64_t forget_ns; /* when the next pass of forgetting.h is due */
-    /* These three belong to owner_sync.h. */
-    uint64_t authority_ns;  /* from when its list of dead owners is the majority's, or TIME_NEVER */
-    uint64_t confirmed_ms;  /* when it last was, by the wall clock, or 0 */
-    uint64_t founded_ms;    /* when it first was, on any node, or TIME_NEVER */
+    uint64_t wall_ns;       /* the time at which settings.wall_ms was read */
+    uint64_t forget_ns;     /* when the next pass of forgetting.h is due */
     uint64_t name_hash;     /* of this node */
     bool has_yielded;       /* this node has lost its name to another process, and stays silent */
     bool is_overloaded;     /* membership_overloaded */
@@ -140,8 +115,8 @@ struct node_state {
     struct proof own_proof; /* the proof of this node's LEFT */
     struct table table;
     struct tombstones tombstones;
-    struct owner_list owners;
-    struct replacements replacements;
+    const struct owner_list *owners; /* only membership/owners/ changes it */
+    struct table_listener listener;
     struct suspicions suspicions;
     struct isolation isolation;
     struct targets targets;
@@ -156,7 +131,8 @@ struct node_state {
     struct membership_counters counters;
 };
 
-/* Initializes the state without slot 0, which own_record.c adds. Returns false if out of memory. */
+/* Initializes the state without slot 0, which own_record.c adds, and without the list of owners,
+ * which owners_create attaches. Returns false if out of memory. */
 bool node_state_init(struct node_state *state, const struct membership_settings *settings,
                      const struct membership_observer *observer, struct record_store *store,
                      struct memory *memory, uint64_t now_ns);
@@ -180,7 +156,7 @@ static inline bool node_state_is_active(const struct node_state *state) {
 
 /* True if the storage policy decides who is in the ring (dead_owners.h). */
 static inline bool node_state_keeps_dead_owners(const struct node_state *state) {
-    return state->settings.keeps_dead_owners && !state->owners.is_placed;
+    return state->settings.keeps_dead_owners && !state->owners->is_placed;
 }
 
 /* False if a death removes a member from the ring immediately. */

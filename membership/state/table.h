@@ -24,7 +24,7 @@ enum { TABLE_SLOTS_MAX = NAME_INDEX_NONE, TABLE_NONE = NAME_INDEX_NONE };
 struct slot {
     uint32_t member : MEMBER_ID_BITS; /* its interned ID; unused in slot 0 */
     uint32_t is_changed : 1;          /* since table_changes_clear */
-    uint32_t owns_keys : 1;           /* belongs to owner_list.h, like the next one */
+    uint32_t owns_keys : 1;           /* belongs to membership/owners/, like the next one */
     uint32_t is_confirmed : 1;        /* it owned keys when the list was last confirmed */
     uint32_t has_returned : 1;        /* belongs to stale_reports.h */
     union {

@@ -61,7 +61,7 @@ void partition_healing_forget(struct partition_healing *healing, uint64_t name_h
  * tombstone, and beyond that only while it could lead to a missing member. */
 static void expire_unnamed(struct partition_healing *healing, const struct node_state *state) {
     if (state->now_ns >= healing->unnamed_expiry_ns && table_size(&state->table) > 1 &&
-        state->owners.groups[owner_list_electorate(&state->owners)].missing == 0) {
+        state->owners->groups[owner_list_electorate(state->owners)].missing == 0) {
         partition_healing_forget(healing, 0, NULL);
     }
 }

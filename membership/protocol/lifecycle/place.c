@@ -29,7 +29,7 @@ void place_want(struct ring_place *place, const struct node_state *state, uint8_
      * command is the owner's word that the data is there. */
     place->awaits_data =
         wanted == HENGE_RING_ACTIVE && place->drains_without_place && place->can_refill;
-    place->drains_without_place = wanted == HENGE_RING_DRAINING && !state->owners.is_placed &&
+    place->drains_without_place = wanted == HENGE_RING_DRAINING && !state->owners->is_placed &&
                                   (place->drains_without_place || is_shown_joining(state));
     place->is_choosing_tokens = false;
     place->wanted = wanted;
@@ -45,7 +45,7 @@ void place_await_data(struct ring_place *place, const struct node_state *state, 
 
 void place_lost(struct ring_place *place, const struct node_state *state) {
     /* An installed ring or a managed topology keeps a member's place, whatever becomes of it. */
-    if (state->owners.is_placed) {
+    if (state->owners->is_placed) {
         return;
     }
     place->drains_without_place = place->wanted == HENGE_RING_DRAINING;
@@ -128,7 +128,7 @@ static bool is_outdated(const struct ring_place *place, const struct node_state 
 
 bool place_step(struct ring_place *place, const struct node_state *state, bool is_held) {
     /* The record decides nothing in such a ring, but an application may copy the weight from it. */
-    if (state->owners.is_placed && place->drains_without_place) {
+    if (state->owners->is_placed && place->drains_without_place) {
         place->drains_without_place = false;
         return node_state_is_active(state);
     }

@@ -114,7 +114,7 @@ static bool is_unhealthy(struct quarantine *quarantine, const struct node_state 
     uint64_t of_others = state->suspicions.begun - oldest->suspicions;
     /* Routers probe mostly owners, so their faults are not spread over all members. */
     const enum group peers = state->table.slots[0].owns_keys ? GROUP_OWNERS : GROUP_MEMBERS;
-    uint64_t others = state->owners.groups[peers].alive + state->owners.groups[peers].suspect - 1;
+    uint64_t others = state->owners->groups[peers].alive + state->owners->groups[peers].suspect - 1;
     return QUARANTINE_OUTLIER * of_others <= QUARANTINE_SUSPICIONS * others;
 }
 

@@ -69,8 +69,8 @@ static bool mark_advance(struct absence_mark *mark, const struct node_state *sta
 /* If a router's side had any owners, they report the death too. */
 static bool is_router(const struct node_state *state, uint64_t name_hash) {
     const uint32_t slot = table_find(&state->table, name_hash);
-    return slot != NO_SLOT && owner_list_electorate(&state->owners) == GROUP_VOTERS &&
-           !owner_list_includes(state, GROUP_OWNERS, slot);
+    return slot != NO_SLOT && owner_list_electorate(state->owners) == GROUP_VOTERS &&
+           !owner_list_includes(state->owners, GROUP_OWNERS, slot);
 }
 
 struct absence_result absence_reported(struct absence *absence, const struct node_state *state,
@@ -84,7 +84,7 @@ struct absence_result absence_reported(struct absence *absence, const struct nod
         has_seen_no_fault(returns, state, since_ns) && member_is_witness(state, report->reporter);
     /* Of two voters, neither has a majority without the other, so the one that noticed prevails. */
     const bool prevails =
-        report->had_majority || (was_unnoticed && owner_list_electorate_size(&state->owners) == 2);
+        report->had_majority || (was_unnoticed && owner_list_electorate_size(state->owners) == 2);
     /* Only a majority removes a member, so that needs no judgment of the sides. */
     const enum verdict verdict =
         report->is_of_majority ? VERDICT_OUTVOTED

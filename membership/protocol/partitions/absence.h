@@ -6,7 +6,7 @@
 #define MEMBERSHIP_PROTOCOL_PARTITIONS_ABSENCE_H
 
 #include "membership/protocol/partitions/stale_reports.h"
-#include "membership/protocol/partitions/verdict.h"
+#include "membership/rules/verdict.h"
 
 /* The latest report that had an effect. Repeated reports of the same death have none. */
 struct absence_mark {

@@ -9,7 +9,7 @@
 /* They only compare the sizes with half of their cluster, and with their own side. */
 void older_peers_complete_notice(const struct node_state *state, struct update *update) {
     struct notice *notice = &update->notice;
-    const uint32_t members = head_count_total(state->owners.groups[GROUP_MEMBERS]);
+    const uint32_t members = head_count_total(state->owners->groups[GROUP_MEMBERS]);
     notice->side = (uint16_t)(notice->had_majority ? members / 2 + 1 : 1);
     if (notice->had_majority && notice->kind == NOTICE_RETURNED) {
         update->liveness.status = HENGE_DEAD;
@@ -22,7 +22,7 @@ bool older_peer_had_majority(const struct node_state *state, const struct side_h
                              const struct notice *notice, uint64_t sender) {
     const uint64_t since_ns = absence_relevant_since(state, TIME_NEVER, state->now_ns);
     return is_majority(notice->has_voters ? notice->voters : notice->side,
-                       owner_list_electorate_size(&state->owners)) &&
+                       owner_list_electorate_size(state->owners)) &&
            (side_since(history, since_ns) != SIDE_MAJORITY || member_is_witness(state, sender));
 }
 
@@ -48,20 +48,19 @@ static bool has_member_before_0_5(const struct node_state *state) {
 /* A lower bound on how long `sender` has considered this node dead. */
 static uint64_t estimated_dead_ns(const struct node_state *state, uint64_t sender,
                                   uint64_t pause_ns) {
-    const struct missing_member *entry = missing_find(&state->owners.missing, sender);
+    const struct missing_member *entry = missing_find(&state->owners->missing, sender);
     const uint64_t away_ns = max_of(pause_ns, entry != NULL ? state->now_ns - entry->since_ns : 0);
     return away_ns - min_of(away_ns, suspicion_max_ns(state, table_size(&state->table)));
 }
 
 /* Such a member puts this node back in its ring before any notice has arrived, if it sends one at
  * all. The reporter is therefore presumed to have a majority whenever that is possible. */
-void older_peers_complete_report(const struct node_state *state, const struct own_side *side,
+void older_peers_complete_report(const struct node_state *state, struct head_count count,
                                  const struct update *death, uint64_t pause_ns,
                                  struct death_report *report) {
     if (!has_member_before_0_5(state)) {
         return;
     }
-    const struct head_count count = own_side_head_count(side, state);
     report->had_majority = is_majority(count.suspect + count.missing, head_count_total(count)) ||
                            (is_majority(count.alive, head_count_total(count)) &&
                             member_is_witness(state, report->reporter));

@@ -11,16 +11,16 @@
 #define MEMBERSHIP_PROTOCOL_PARTITIONS_OLDER_PEERS_H
 
 #include "membership/protocol/partitions/absence.h"
-#include "membership/protocol/partitions/own_side.h"
+#include "membership/rules/verdict.h"
 
 /* Restates the `had_majority` of an outgoing notice in the fields that they read. */
 void older_peers_complete_notice(const struct node_state *state, struct update *update);
 /* Derives it for a notice that lacks it. */
 bool older_peer_had_majority(const struct node_state *state, const struct side_history *history,
                              const struct notice *notice, uint64_t sender);
-/* Completes the report of a DEAD that has come without a notice. `pause_ns` is the length of a
- * pause of this process that has just ended, or 0. */
-void older_peers_complete_report(const struct node_state *state, const struct own_side *side,
+/* Completes the report of a DEAD that has come without a notice. `count` is owners_head_count.
+ * `pause_ns` is the length of a pause of this process that has just ended, or 0. */
+void older_peers_complete_report(const struct node_state *state, struct head_count count,
                                  const struct update *death, uint64_t pause_ns,
                                  struct death_report *report);
 /* True if the member may be too old to acknowledge a notice. */

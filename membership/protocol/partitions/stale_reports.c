@@ -52,7 +52,7 @@ static bool has_returned(const struct node_state *state, uint32_t slot) {
 static bool is_away(const struct node_state *state, uint64_t name_hash) {
     const uint32_t slot = table_find(&state->table, name_hash);
     if (slot == NO_SLOT) {
-        return missing_find(&state->owners.missing, name_hash) != NULL ||
+        return missing_find(&state->owners->missing, name_hash) != NULL ||
                tombstones_find(&state->tombstones, name_hash) != NULL;
     }
     return member_at(state, slot)->status >= HENGE_DEAD || is_silent(state, slot) ||
@@ -62,7 +62,7 @@ static bool is_away(const struct node_state *state, uint64_t name_hash) {
 bool member_is_witness(const struct node_state *state, uint64_t name_hash) {
     const uint32_t slot = table_find(&state->table, name_hash);
     return slot != NO_SLOT && !is_away(state, name_hash) &&
-           owner_list_includes(state, owner_list_electorate(&state->owners), slot);
+           owner_list_includes(state->owners, owner_list_electorate(state->owners), slot);
 }
 
 static bool is_credible(const struct node_state *state, uint64_t name_hash) {
@@ -75,7 +75,7 @@ static bool is_credible(const struct node_state *state, uint64_t name_hash) {
 static bool may_be_on_other_side(const struct recent_returns *returns,
                                  const struct node_state *state, uint64_t name_hash) {
     return table_find(&state->table, name_hash) == NO_SLOT &&
-           (state->owners.kinds[MISSING_DEAD] > 0 ||
+           (state->owners->kinds[MISSING_DEAD] > 0 ||
             state->now_ns < recent_returns_settle_ns(returns, state));
 }
 

@@ -39,11 +39,11 @@ struct henge_address address_of(uint32_t number) {
 }
 
 struct missing_member *entry_of(uint32_t number) {
-    return missing_find(&self->owners.missing, hash_of(number));
+    return missing_find(&self->owners->missing, hash_of(number));
 }
 
 bool is_voter(uint32_t number) {
-    return owner_list_includes(self, GROUP_VOTERS, slot_of(number));
+    return owner_list_includes(self->owners, GROUP_VOTERS, slot_of(number));
 }
 
 /* The node's surroundings. */
@@ -132,6 +132,7 @@ void start(uint32_t members) {
     }
     const struct record_fields fields = fields_of(0);
     const struct membership_settings settings = {.self = &fields,
+                                                 .replicas = 3,
                                                  .wall_ms = START_MS,
                                                  .random_seed = 1,
                                                  .one_way = one_way,
@@ -175,18 +176,17 @@ void stop(void) {
 
 /* Returns the time of the next step. */
 static uint64_t step(void) {
-    majority_step(node, self->now_ns - environment.watermark_lag_ns);
-    departures_step(&node->departure_queries, self);
+    ownership_step(node, self->now_ns - environment.watermark_lag_ns);
     return_notices_step(&node->return_notices, self);
     const uint64_t answered_ns = unanswered_count > 0 ? self->now_ns : TIME_NEVER;
     while (unanswered_count > 0) {
         const struct wire_identity_query *query = &unanswered[--unanswered_count];
         const struct identity_answer answer = {.reply.nonce = query->nonce,
                                                .update.name_hash = query->name_hash};
-        own_side_answered(&node->own_side, &answer);
+        own_side_answered(&node->owners->side, &answer);
     }
-    return time_earlier(time_earlier(answered_ns, majority_deadline(node)),
-                        time_earlier(departures_deadline(&node->departure_queries, self),
+    return time_earlier(time_earlier(answered_ns, majority_deadline(node->owners)),
+                        time_earlier(departures_deadline(&node->owners->departures, self),
                                      return_notices_deadline(&node->return_notices)));
 }
 
@@ -328,7 +328,7 @@ void deliver_owners(uint32_t sender, struct wire_owners message, const struct wi
                     size_t count) {
     struct bytes_writer writer = message_from(sender, MESSAGE_OWNERS);
     if (message.voters == 0) {
-        message.voters = head_count_total(self->owners.groups[GROUP_VOTERS]);
+        message.voters = head_count_total(self->owners->groups[GROUP_VOTERS]);
     }
     const struct bytes_writer header = writer;
     wire_owners_put(&writer, &message);

@@ -8,7 +8,7 @@
 
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
-#include "membership/state/owner_list.h"
+#include "membership/owners/owners_internal.h"
 #include "membership/state/record_marks.h"
 #include <criterion/criterion.h>
 
@@ -99,7 +99,7 @@ struct wire_owner item_of(uint32_t number, enum owner_item_kind kind);
 
 #define assert_group(group, alive_count, suspect_count, missing_count)                             \
     do {                                                                                           \
-        const struct head_count found = self->owners.groups[group];                                \
+        const struct head_count found = self->owners->groups[group];                               \
         cr_assert(found.alive == (alive_count) && found.suspect == (suspect_count) &&              \
                       found.missing == (missing_count),                                            \
                   "%u alive, %u suspect, %u missing", found.alive, found.suspect, found.missing);  \

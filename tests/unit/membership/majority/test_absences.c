@@ -147,7 +147,7 @@ Test(absences, an_absence_counts_once_and_reopens_the_inheritance) {
     receive_notice(1, true);
     receive_notice(2, true);
     cr_assert_eq(membership_absences(node), 1);
-    cr_assert(inheritance_is_open(&node->inheritance, self));
+    cr_assert(inheritance_is_open(&node->owners->inheritance, self));
     cr_assert_eq(sent[MESSAGE_GOSSIP_REPLY].count, 2);
     struct update later_death = notice_of(true);
     later_death.liveness.version++;
@@ -183,7 +183,7 @@ Test(absences, a_late_notice_is_judged_by_the_side_at_the_time) {
 Test(absences, the_first_one_counts_even_at_the_origin_of_the_clock) {
     start(3);
     const struct death_report report = {.had_majority = true, .returned_ns = 1};
-    (void)absence_reported(&node->absence, self, &node->own_side.history, &node->recent_returns,
+    (void)absence_reported(&node->absence, self, &node->owners->side.history, &node->recent_returns,
                            &report);
     cr_assert_eq(membership_absences(node), 1);
 }
@@ -362,7 +362,7 @@ Test(absences, a_router_causes_none_unless_there_are_no_owners) {
         form(1);
         set_weight(0, weight);
         set_weight(1, 0);
-        own_side_paused(&node->own_side, self);
+        own_side_paused(&node->owners->side, self);
         returns_declared_dead(node, &(struct update){.liveness.status = HENGE_DEAD}, hash_of(1));
         cr_assert_eq(membership_absences(node), weight == 0);
     }

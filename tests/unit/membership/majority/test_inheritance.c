@@ -1,5 +1,5 @@
 /* test_inheritance.c - how a node asks for the list of owners, and how it answers. */
-#include "membership/state/replacements.h"
+#include "membership/owners/replacements.h"
 #include "tests/unit/membership/majority/scripted_peers.h"
 
 TestSuite(inheritance, .fini = stop);
@@ -107,7 +107,7 @@ Test(inheritance, a_node_fetches_the_table_before_the_list) {
     join_progress_admitted(&node->join.progress, self, &seed, 100);
     run(30 * SECOND);
     cr_assert_eq(owners->count, 0);
-    cr_assert(inheritance_is_open(&node->inheritance, self));
+    cr_assert(inheritance_is_open(&node->owners->inheritance, self));
 }
 
 Test(inheritance, later_pages_come_in_order_from_the_sender_of_the_first) {
@@ -163,7 +163,7 @@ Test(inheritance, a_retry_goes_neither_to_an_unknown_sender_nor_to_the_node_itse
     start(2);
     run(0);
     for (uint32_t heard = 0; heard <= 2; heard += 2) {
-        node->inheritance.heard = hash_of(heard);
+        node->owners->inheritance.heard = hash_of(heard);
         run(250);
         cr_assert_eq(owners->to, 1);
     }
@@ -186,7 +186,7 @@ Test(inheritance, a_node_that_joins_a_minority_claims_no_majority_until_it_has_c
     deliver_owners(1, minority, NULL, 0);
     run(0);
     cr_assert_not(membership_has_majority(node));
-    cr_assert_not(self->owners.is_forming);
+    cr_assert_not(self->owners->is_forming);
     run(2 * SECOND);
     deliver_owners(1, minority, NULL, 0);
     cr_assert(membership_has_majority(node));
@@ -288,7 +288,7 @@ Test(inheritance, a_dead_owner_is_named_as_a_newcomer_if_it_has_no_vote) {
     for_each(2, 3, declare_dead);
     discover_dead(4);
     cr_assert_eq(fetch(1, 0).kinds[OWNER_NEWCOMER], 0);
-    replacements_adopt(self, &entry_of(4)->id);
+    replacements_adopt(&node->owners->replacements, &node->owners->list, self, &entry_of(4)->id);
     cr_assert_eq(fetch(1, 0).kinds[OWNER_NEWCOMER], 1);
     boot(5);
     declare_dead(5);
@@ -371,7 +371,7 @@ Test(inheritance, saved_entries_that_a_majority_lacks_are_not_passed_on) {
     cr_assert(accepts(1, (struct wire_owners){.kind = OWNERS_PAGE, .is_settled = true}, 10));
     const struct listing listing = fetch(2, 0);
     cr_assert(listing.kinds[OWNER_DEAD] == 1 && listing.last.name_hash == hash_of(10));
-    cr_assert_not(inheritance_is_open(&node->inheritance, self));
+    cr_assert_not(inheritance_is_open(&node->owners->inheritance, self));
     assert_group(GROUP_VOTERS, 3, 0, 2);
 }
 
@@ -394,7 +394,7 @@ Test(inheritance, a_saved_router_needs_no_corroboration) {
                                           .is_inherited = true,
                                           .is_uncorroborated = true};
     cr_assert(membership_restore_missing(node, &router, self->now_ns));
-    cr_assert_not(inheritance_is_open(&node->inheritance, self));
+    cr_assert_not(inheritance_is_open(&node->owners->inheritance, self));
 }
 
 Test(inheritance, the_rest_of_an_incomplete_table_are_not_newcomers) {
@@ -448,15 +448,15 @@ Test(inheritance, a_starting_node_in_doubt_accepts_a_later_peers_side) {
     run(0);
     deliver_owners(1, only_page, NULL, 0);
     run(2 * SECOND);
-    own_side_prove(&node->own_side, self, self->now_ns);
+    own_side_prove(&node->owners->side, self, self->now_ns);
     deliver_owners(1, (struct wire_owners){.kind = OWNERS_PAGE, .is_minority = true}, NULL, 0);
     cr_assert_not(membership_has_majority(node));
 }
 
 Test(inheritance, an_established_node_that_asks_again_keeps_its_side_and_its_voters) {
     form(5);
-    cr_assert_not(inheritance_is_uninformed(&node->inheritance, self));
-    inheritance_begin(&node->inheritance, self, 0);
+    cr_assert_not(inheritance_is_uninformed(&node->owners->inheritance, self));
+    inheritance_begin(&node->owners->inheritance, self, 0);
     run(0);
     cr_assert_eq(fetch(1, 0).header.voters, 5);
     deliver_owners(1, (struct wire_owners){.kind = OWNERS_PAGE, .is_minority = true}, NULL, 0);
@@ -467,7 +467,7 @@ Test(inheritance, a_node_does_not_hurry_while_no_peer_can_answer) {
     start(2);
     suspect(1);
     run(0);
-    cr_assert_eq(node->inheritance.due_ns, self->now_ns + 2 * NS_PER_S);
+    cr_assert_eq(node->owners->inheritance.due_ns, self->now_ns + 2 * NS_PER_S);
 }
 
 Test(inheritance, a_node_waits_only_for_a_table_that_it_is_still_fetching) {
@@ -483,7 +483,7 @@ Test(inheritance, a_node_waits_only_for_a_table_that_it_is_still_fetching) {
 Test(inheritance, a_lost_majority_is_passed_on_while_the_side_is_unclear) {
     form(3);
     for_each(1, 2, declare_dead);
-    node->own_side.history.current = SIDE_UNCLEAR;
+    node->owners->side.history.current = SIDE_UNCLEAR;
     cr_assert(fetch(1, 0).header.is_minority);
 }
 
@@ -498,7 +498,7 @@ Test(inheritance, during_a_fault_a_peer_that_knew_little_settles_nothing) {
     cr_assert_eq(fetch(1, 0).header.voters, 2);
     deliver_owners(1, only_page, NULL, 0);
     run(0);
-    cr_assert_not(self->owners.is_forming);
+    cr_assert_not(self->owners->is_forming);
 }
 
 Test(inheritance, a_retry_avoids_a_peer_that_talks_but_does_not_answer) {
@@ -521,7 +521,7 @@ Test(inheritance, a_node_that_starts_during_a_fault_claims_nothing_until_it_know
         }
         (row == NO_SUSPECT ? announce : suspect)(2);
         for_each(3, 8, silence);
-        node->own_side.wants_quorum_check = row != NO_CHECK;
+        node->owners->side.wants_quorum_check = row != NO_CHECK;
         run(100);
         cr_assert_eq(membership_has_majority(node), row != IN_DOUBT, "row %d", row);
     }
@@ -531,7 +531,7 @@ Test(inheritance, a_fragment_starts_over_when_it_sees_the_real_list) {
     enum { FRAGMENT, FROM_MAJORITY, TOO_LATE, HAS_LOSSES, SIMILAR_SIZE, CASES };
     for (int row = 0; row < CASES; row++) {
         form(3);
-        inheritance_begin(&node->inheritance, self, 0);
+        inheritance_begin(&node->owners->inheritance, self, 0);
         run(0);
         skip(row == TOO_LATE ? 20 * SECOND : 0);
         (row == HAS_LOSSES ? suspect : announce)(2);
@@ -548,7 +548,7 @@ Test(inheritance, a_fragment_starts_over_when_it_sees_the_real_list) {
 /* Its few voters would never outnumber the missing ones, and it would pass on that list. */
 Test(inheritance, a_fragment_of_the_majority_keeps_the_majority_when_it_inherits_the_dead) {
     form(2);
-    inheritance_begin(&node->inheritance, self, 0);
+    inheritance_begin(&node->owners->inheritance, self, 0);
     run(0);
     for_each(2, 6, announce);
     const struct wire_owner dead[] = {item_of(7, OWNER_DEAD), item_of(8, OWNER_DEAD)};
@@ -570,7 +570,7 @@ Test(inheritance, a_later_page_does_not_give_back_the_votes_that_an_earlier_one_
     assert_group(GROUP_VOTERS, 3, 0, 0);
     page.cursor = page.next_cursor++;
     deliver_owners(1, page, NULL, 0);
-    cr_assert_eq(node->inheritance.cursor, page.next_cursor);
+    cr_assert_eq(node->owners->inheritance.cursor, page.next_cursor);
     assert_group(GROUP_VOTERS, 3, 0, 0);
 }
 

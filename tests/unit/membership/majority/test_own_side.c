@@ -7,12 +7,12 @@ enum { CHECK_MS = 1500, SCREENING_MS = 750 };
 
 /* The effect of a failed probe, without the suspicion. */
 static void fail_probe(void) {
-    node->own_side.wants_quorum_check = true;
+    node->owners->side.wants_quorum_check = true;
     self->isolation.failed = 1;
 }
 
 static enum side current_side(void) {
-    return node->own_side.history.current;
+    return node->owners->side.history.current;
 }
 
 static uint32_t queries(void) {
@@ -23,10 +23,10 @@ Test(own_side, a_majority_of_answers_is_a_proof_before_the_check_ends) {
     form(5);
     silence(4);
     const uint64_t started_ns = self->now_ns;
-    own_side_prove(&node->own_side, self, started_ns);
+    own_side_prove(&node->owners->side, self, started_ns);
     run(1);
-    cr_assert_not_null(node->own_side.cluster.quorum_check.open);
-    cr_assert_eq(own_side_proven_ns(&node->own_side, self), started_ns);
+    cr_assert_not_null(node->owners->side.cluster.quorum_check.open);
+    cr_assert_eq(own_side_proven_ns(&node->owners->side, self), started_ns);
 }
 
 Test(own_side, suspicions_cost_the_majority_after_two_periods_and_deaths_immediately) {
@@ -38,7 +38,7 @@ Test(own_side, suspicions_cost_the_majority_after_two_periods_and_deaths_immedia
     cr_assert_not(membership_has_majority(node));
     announce(2);
     cr_assert(membership_has_majority(node));
-    cr_assert_not(has_had_majority_since(&node->own_side.history, self->now_ns - 1));
+    cr_assert_not(has_had_majority_since(&node->owners->side.history, self->now_ns - 1));
     for_each(2, 3, declare_dead);
     cr_assert_not(membership_has_majority(node));
 }
@@ -67,13 +67,13 @@ Test(own_side, an_isolated_node_finds_out_from_a_sample) {
     self->isolation.failed = 0;
     run(3 * SECOND);
     cr_assert(membership_has_majority(node));
-    cr_assert_eq(side_since(&node->own_side.history, healed_ns - 1), SIDE_MINORITY);
+    cr_assert_eq(side_since(&node->owners->side.history, healed_ns - 1), SIDE_MINORITY);
 }
 
 Test(own_side, the_sample_is_not_biased_toward_the_start_of_the_table) {
     form(150);
     for_each(1, QUORUM_CHECK_SAMPLE, silence);
-    own_side_prove(&node->own_side, self, 0);
+    own_side_prove(&node->owners->side, self, 0);
     run(CHECK_MS);
     cr_assert_eq(current_side(), SIDE_MAJORITY);
 }
@@ -84,7 +84,7 @@ Test(own_side, only_live_voters_are_asked_and_only_until_they_answer) {
     suspect(2);
     for_each(3, 11, announce); /* so that the suspect is not the last candidate */
     for_each(4, 8, silence);
-    own_side_prove(&node->own_side, self, 0);
+    own_side_prove(&node->owners->side, self, 0);
     run(0);
     for_each(5, 7, declare_dead);
     forget(6);
@@ -119,7 +119,7 @@ Test(own_side, a_node_with_a_backlog_does_not_ask_again) {
 Test(own_side, only_a_whole_sample_can_end_a_minority) {
     form(100);
     for_each(1, 99, silence);
-    own_side_presume_minority(&node->own_side);
+    own_side_presume_minority(&node->owners->side);
     self->isolation.failed = 1;
     run(0);
     cr_assert_eq(queries(), QUORUM_CHECK_SAMPLE);
@@ -133,7 +133,7 @@ Test(own_side, a_check_ends_early_once_all_have_answered) {
     form(5);
     fail_probe();
     run(250);
-    cr_assert_null(node->own_side.cluster.quorum_check.open);
+    cr_assert_null(node->owners->side.cluster.quorum_check.open);
     fail_probe();
     run(SECOND - 1);
     cr_assert_eq(queries(), 4);
@@ -144,11 +144,11 @@ Test(own_side, a_check_ends_early_once_all_have_answered) {
 Test(own_side, an_answer_to_an_earlier_check_is_ignored) {
     form(2);
     const struct identity_answer late = {.reply.nonce = 1, .update.name_hash = hash_of(1)};
-    own_side_answered(&node->own_side, &late);
+    own_side_answered(&node->owners->side, &late);
     silence(1);
     fail_probe();
     run(0);
-    own_side_answered(&node->own_side, &late);
+    own_side_answered(&node->owners->side, &late);
     run(CHECK_MS);
     cr_assert_eq(current_side(), SIDE_MINORITY);
 }
@@ -170,10 +170,10 @@ Test(own_side, a_check_times_out_only_when_all_received_packets_have_been_read) 
     silence(1);
     fail_probe();
     run(CHECK_MS - 1);
-    cr_assert_not(own_side_wants_watermark(&node->own_side, self));
+    cr_assert_not(own_side_wants_watermark(&node->owners->side, self));
     environment.watermark_lag_ns = NS_PER_S;
     run(500);
-    cr_assert(own_side_wants_watermark(&node->own_side, self));
+    cr_assert(own_side_wants_watermark(&node->owners->side, self));
     cr_assert_eq(current_side(), SIDE_MAJORITY);
     environment.watermark_lag_ns = 0;
     run(0);
@@ -215,7 +215,7 @@ Test(own_side, a_small_role_gets_a_separate_check) {
     peers[1].is_silent = false;
     run(5 * SECOND);
     cr_assert(membership_has_role_majority(node));
-    cr_assert_null(node->own_side.role.quorum_check.result);
+    cr_assert_null(node->owners->side.role.quorum_check.result);
 }
 
 Test(own_side, other_events_neither_restart_nor_hurry_a_check) {
@@ -242,9 +242,9 @@ Test(own_side, a_healthy_cluster_without_owners_runs_no_checks) {
 
 Test(own_side, a_sampled_member_that_has_given_up_its_keys_does_not_count) {
     form(5);
-    own_side_prove(&node->own_side, self, self->now_ns);
+    own_side_prove(&node->owners->side, self, self->now_ns);
     set_weight(1, 0);
-    const struct sample *sample = node->own_side.cluster.quorum_check.open;
+    const struct sample *sample = node->owners->side.cluster.quorum_check.open;
     cr_assert_eq(sample_count_of(sample, self, GROUP_VOTERS).silent, 3);
 }
 
@@ -252,7 +252,7 @@ Test(own_side, one_return_does_not_restore_a_majority_of_silent_members) {
     form(9);
     for_each(2, 8, silence);
     self->isolation.failed = 1;
-    node->own_side.wants_quorum_check = true;
+    node->owners->side.wants_quorum_check = true;
     run(5 * SECOND);
     for_each(1, 5, suspect);
     self->isolation.failed = 0;
@@ -262,7 +262,7 @@ Test(own_side, one_return_does_not_restore_a_majority_of_silent_members) {
     cr_assert_not(membership_has_majority(node));
     for_each(6, 8, suspect);
     run(10 * SECOND);
-    cr_assert_null(node->own_side.cluster.quorum_check.result, "the table has caught up");
+    cr_assert_null(node->owners->side.cluster.quorum_check.result, "the table has caught up");
 }
 
 Test(own_side, a_majority_that_returns_among_suspects_is_verified_in_full) {
@@ -276,7 +276,7 @@ Test(own_side, a_majority_that_returns_among_suspects_is_verified_in_full) {
         const uint64_t returned_ns = self->now_ns;
         run(10 * SECOND);
         cr_assert_eq(sent[MESSAGE_IDENTITY_QUERY].count >= 19, row == VERIFIED, "row %d", row);
-        cr_assert(has_had_majority_since(&node->own_side.history, returned_ns + NS_PER_S));
+        cr_assert(has_had_majority_since(&node->owners->side.history, returned_ns + NS_PER_S));
     }
 }
 
@@ -285,7 +285,7 @@ Test(own_side, a_check_from_before_the_loss_does_not_verify_a_majority) {
     for_each(1, 9, silence);
     fail_probe();
     run(SCREENING_MS + CHECK_MS);
-    cr_assert_not_null(node->own_side.cluster.quorum_check.result);
+    cr_assert_not_null(node->owners->side.cluster.quorum_check.result);
     for_each(1, 12, suspect);
     skip(100);
     for_each(1, 11, announce);
@@ -293,7 +293,7 @@ Test(own_side, a_check_from_before_the_loss_does_not_verify_a_majority) {
     skip(100);
     announce(20);
     cr_assert(membership_has_majority(node));
-    cr_assert_not(has_had_majority_since(&node->own_side.history, returned_ns));
+    cr_assert_not(has_had_majority_since(&node->owners->side.history, returned_ns));
 }
 
 Test(own_side, a_minority_that_reaches_all_its_live_members_only_screens_them) {

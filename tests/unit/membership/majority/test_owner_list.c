@@ -4,7 +4,7 @@
 TestSuite(owner_list, .fini = stop);
 
 static bool awaits_confirmation(void) {
-    return self->owners.first_proposal_ns != TIME_NEVER;
+    return self->owners->first_proposal_ns != TIME_NEVER;
 }
 
 Test(owner_list, a_healthy_cluster_has_only_voters_and_no_timers) {
@@ -14,13 +14,13 @@ Test(owner_list, a_healthy_cluster_has_only_voters_and_no_timers) {
     set_weight(5, 0);
     assert_group(GROUP_VOTERS, 5, 0, 0);
     cr_assert(membership_has_majority(node));
-    cr_assert_eq(majority_deadline(node), TIME_NEVER);
+    cr_assert_eq(majority_deadline(node->owners), TIME_NEVER);
 }
 
 Test(owner_list, a_cluster_forms_for_five_periods_after_the_first_contact) {
     start(1);
     run(60 * SECOND);
-    cr_assert_eq(majority_deadline(node), TIME_NEVER);
+    cr_assert_eq(majority_deadline(node->owners), TIME_NEVER);
     peers[1].features = peers[2].features = 0;
     boot(1);
     run(4 * SECOND);
@@ -127,7 +127,7 @@ Test(owner_list, a_voter_that_the_table_has_forgotten_returns_as_a_voter) {
 
 Test(owner_list, a_starting_node_does_not_confirm_a_known_newcomer_for_an_update) {
     start(3);
-    owner_list_unconfirm(self, slot_of(1));
+    owner_list_unconfirm(&node->owners->list, self, slot_of(1));
     announce(1);
     cr_assert_not(is_voter(1));
     set_weight(1, 0);
@@ -243,7 +243,7 @@ Test(owner_list, a_full_list_drops_routers_and_then_the_oldest_owner) {
     cr_assert_null(entry_of(80));
     cr_assert_str_eq(entry_of(81)->name, "n81");
     for_each(81, 100, evict);
-    cr_assert_null(self->owners.missing.entries);
+    cr_assert_null(self->owners->missing.entries);
 }
 
 Test(owner_list, running_out_of_memory_leaves_the_list_unchanged) {
@@ -252,9 +252,9 @@ Test(owner_list, running_out_of_memory_leaves_the_list_unchanged) {
         const struct wire_owner item = item_of(1, OWNER_DEAD);
         const struct missing_member member = inheritance_entry_of(self, &item);
         memory_fail_after(self->memory, allocations);
-        cr_assert_not(owner_list_inherit(self, &member));
+        cr_assert_not(owner_list_inherit(&node->owners->list, self, &member));
         assert_group(GROUP_MEMBERS, 1, 0, 0);
-        cr_assert(owner_list_inherit(self, &member));
+        cr_assert(owner_list_inherit(&node->owners->list, self, &member));
         cr_assert_not_null(entry_of(1));
     }
 }
@@ -278,7 +278,7 @@ Test(owner_list, an_owner_that_enters_the_table_dead_is_a_missing_voter) {
     discover_dead(3);
     assert_group(GROUP_VOTERS, 3, 0, 1);
     cr_assert_eq(self->now_ns - entry_of(3)->since_ns, 9 * NS_PER_S);
-    cr_assert_eq(self->replacements.substitutes, 0);
+    cr_assert_eq(node->owners->replacements.substitutes, 0);
     cr_assert_not(awaits_confirmation());
 }
 
@@ -403,10 +403,10 @@ Test(owner_list, a_dead_member_that_turns_out_to_have_left_is_not_missed) {
 Test(owner_list, a_voter_that_regains_its_weight_in_time_proposes_nothing) {
     form(5);
     set_weight(1, 0);
-    const uint64_t proposed_ns = self->owners.last_proposal_ns;
+    const uint64_t proposed_ns = self->owners->last_proposal_ns;
     skip(SECOND);
     set_weight(1, 1);
-    cr_assert_eq(self->owners.last_proposal_ns, proposed_ns);
+    cr_assert_eq(self->owners->last_proposal_ns, proposed_ns);
 }
 
 Test(owner_list, a_peers_table_completes_an_awaited_owner) {
@@ -431,9 +431,9 @@ Test(owner_list, an_owner_that_had_left_is_missing_only_since_its_next_death) {
 Test(owner_list, an_owner_that_the_cluster_no_longer_lists_is_dropped) {
     form(3);
     restore(3, MISSING_DEAD);
-    owner_list_drop(self, hash_of(4));
+    owner_list_drop(&node->owners->list, hash_of(4));
     assert_group(GROUP_VOTERS, 3, 0, 1);
-    owner_list_drop(self, hash_of(3));
+    owner_list_drop(&node->owners->list, hash_of(3));
     assert_group(GROUP_VOTERS, 3, 0, 0);
 }
 
@@ -442,12 +442,12 @@ Test(owner_list, only_the_first_owner_among_routers_starts_a_new_list) {
     set_weight(0, 0);
     run(10 * SECOND);
     announce(1); /* the only owner */
-    cr_assert_not(self->owners.is_forming);
+    cr_assert_not(self->owners->is_forming);
     leave(1);
     evict(1);
-    cr_assert_not(self->owners.is_forming);
+    cr_assert_not(self->owners->is_forming);
     set_weight(2, 0);
-    cr_assert_not(self->owners.is_forming);
+    cr_assert_not(self->owners->is_forming);
     boot(3);
-    cr_assert(self->owners.is_forming && is_voter(3));
+    cr_assert(self->owners->is_forming && is_voter(3));
 }

@@ -76,7 +76,7 @@ Test(replacements, each_substitute_replaces_one_dead_owner) {
             histories[i].steps[step].action(histories[i].steps[step].argument);
         }
         run(10 * SECOND);
-        cr_assert_eq(self->owners.groups[GROUP_OWNERS].missing, histories[i].missing, "%s",
+        cr_assert_eq(self->owners->groups[GROUP_OWNERS].missing, histories[i].missing, "%s",
                      histories[i].name);
     }
 }
@@ -97,6 +97,7 @@ Test(replacements, with_the_storage_policy_the_ownership_ends_with_the_removal) 
     for (int is_forgotten = 0; is_forgotten <= 1; is_forgotten++) {
         form(5);
         self->settings.keeps_dead_owners = true;
+        self->settings.removal_delay_ns = HOUR * NS_PER_MS;
         declare_dead(1);
         boot(5);
         run(30 * SECOND);
@@ -140,9 +141,9 @@ Test(replacements, an_ownership_ends_only_once) {
         boot(4 + i);
         run(20 * SECOND);
     }
-    const uint32_t changes = self->owners.changes;
+    const uint32_t changes = self->owners->changes;
     run(5 * SECOND);
-    cr_assert_eq(self->owners.changes, changes);
+    cr_assert_eq(self->owners->changes, changes);
 }
 
 Test(replacements, the_choice_does_not_depend_on_the_order_of_the_deaths) {
@@ -169,7 +170,7 @@ Test(replacements, a_death_after_the_proof_of_a_majority_is_not_covered_by_it) {
     announce(1);
     run(3 * SECOND);
     cr_assert_not(entry_of(2)->is_replaced);
-    cr_assert_eq(self->replacements.substitutes, 0);
+    cr_assert_eq(node->owners->replacements.substitutes, 0);
 }
 
 Test(replacements, a_peers_replacement_applies_to_a_dead_owner_of_that_generation) {
@@ -193,7 +194,7 @@ static void join_survivors(uint32_t lost) {
     for (uint32_t i = 0; i < lost; i++) {
         restore(10 + i, MISSING_DEAD);
     }
-    owner_list_unconfirm(self, 0);
+    owner_list_unconfirm(&node->owners->list, self, 0);
 }
 
 Test(replacements, replacing_all_survivors_restores_the_majority) {
@@ -252,7 +253,7 @@ Test(replacements, a_server_that_joins_partitioned_routers_does_not_start_over) 
     for_each(1, 2, lose_weight);
     run(10 * SECOND);
     restore(10, MISSING_DEAD);
-    owner_list_unconfirm(self, 0);
+    owner_list_unconfirm(&node->owners->list, self, 0);
     run(70 * SECOND);
     cr_assert_not(membership_has_majority(node));
 }

@@ -4,13 +4,14 @@
  * including those that join it later. Every side but the majority is a minority, so at most one
  * side claims it. Conversely, a node that has joined, and that an incident has spared (incident.h),
  * keeps its claim through light loss, crashes, and cuts that are either short and not leaky, or
- * complete and long. */
+ * complete and long. The head counts behind these claims always match the node's list. */
 #include "membership/rules/majority.h"
 #include "tools/sim/checkers/checker.h"
 #include <stdlib.h>
 
 struct claims {
     bool *is_reported; /* by host, for as long as its claim stays wrong */
+    uint32_t samples;
 };
 
 static bool init(struct watch *watch, void *state) {
@@ -63,8 +64,20 @@ static void on_step(struct watch *watch, void *state, uint32_t host) {
     own->is_reported[host] = is_wrong;
 }
 
+/* Verifying a list is O(members), so the hosts take turns. */
+static void on_sample(struct watch *watch, void *state) {
+    struct claims *own = state;
+    const uint32_t host = own->samples++ % watch->hosts_count;
+    const struct gossip_node *node = sim_gossip(watch->sim, host);
+    const char *fault = node != NULL ? membership_verify_owners(node->membership) : NULL;
+    if (fault != NULL) {
+        watch_report(watch, 25, host, SIM_NOBODY, "has a broken list of owners: %s", fault);
+    }
+}
+
 const struct checker checker_claims = {.number = 25,
                                        .state_bytes = sizeof(struct claims),
                                        .init = init,
                                        .deinit = deinit,
-                                       .on_step = on_step};
+                                       .on_step = on_step,
+                                       .on_sample = on_sample};

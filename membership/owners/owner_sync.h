@@ -17,8 +17,8 @@
  * restore the list of a cluster that has restarted blank, but an old data_dir cannot bring back the
  * members that the cluster has dropped since. Wall clocks date the saved lists, and tell a new
  * owner from a forgotten one. Gossip thread only. */
-#ifndef MEMBERSHIP_PROTOCOL_OWNERSHIP_OWNER_SYNC_H
-#define MEMBERSHIP_PROTOCOL_OWNERSHIP_OWNER_SYNC_H
+#ifndef MEMBERSHIP_OWNERS_OWNER_SYNC_H
+#define MEMBERSHIP_OWNERS_OWNER_SYNC_H
 
 #include "membership/protocol/dissemination/comparison.h"
 #include "membership/protocol/exchange/pull.h"
@@ -38,11 +38,12 @@ static inline void owner_sync_want(struct owner_sync *sync, uint64_t due_ns) {
     sync->due_ns = due_ns;
 }
 
-/* Updates node_state.authority_ns. `majority_ns` is as for owner_removals_step. */
-void owner_sync_follow_majority(struct node_state *state, uint64_t majority_ns, uint64_t delay_ns);
+/* Updates owner_list.authority_ns. `majority_ns` is as for owner_removals_step. */
+void owner_sync_follow_majority(struct owner_list *list, const struct node_state *state,
+                                uint64_t majority_ns, uint64_t delay_ns);
 /* The member in `slot` has sent a COMPARE. */
-void owner_sync_compared(struct owner_sync *sync, struct node_state *state, struct pulls *pulls,
-                         uint32_t slot, const struct compared *compared);
+void owner_sync_compared(struct owner_sync *sync, struct owner_list *list, struct node_state *state,
+                         struct pulls *pulls, uint32_t slot, const struct compared *compared);
 /* Call this for each update from a peer's table. Returns false if it must not be merged. */
 bool owner_sync_receive(struct owner_sync *sync, const struct node_state *state,
                         const struct pulls *pulls, const struct update *update,
@@ -51,8 +52,9 @@ bool owner_sync_receive(struct owner_sync *sync, const struct node_state *state,
 /* Removes the listed owner in this slot from the table. */
 typedef void owner_drop_function(void *context, uint32_t slot);
 
-void owner_sync_step(struct owner_sync *sync, struct node_state *state, const struct pulls *pulls,
-                     const struct comparison *comparison, owner_drop_function *drop, void *context);
+void owner_sync_step(struct owner_sync *sync, struct owner_list *list, struct node_state *state,
+                     const struct pulls *pulls, const struct comparison *comparison,
+                     owner_drop_function *drop, void *context);
 uint64_t owner_sync_deadline(const struct owner_sync *sync, const struct node_state *state,
                              const struct pulls *pulls);
 

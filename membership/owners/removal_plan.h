@@ -4,8 +4,8 @@
  * moment therefore remove parts of the same plan, and cannot exceed a limit between them. The
  * limits (removal_limits.h) apply to the current and the next ring, both of all members and of the
  * candidate's role, since other nodes may have a ring for that role. Gossip thread only. */
-#ifndef MEMBERSHIP_PROTOCOL_OWNERSHIP_REMOVAL_PLAN_H
-#define MEMBERSHIP_PROTOCOL_OWNERSHIP_REMOVAL_PLAN_H
+#ifndef MEMBERSHIP_OWNERS_REMOVAL_PLAN_H
+#define MEMBERSHIP_OWNERS_REMOVAL_PLAN_H
 
 #include "membership/rules/removal_limits.h"
 #include "membership/state/node_state.h"

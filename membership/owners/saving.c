@@ -1,10 +1,10 @@
-/* membership/owner_saving.c - saves the ring's owners, and restores them after a restart
+/* saving.c - saves the ring's owners, and restores them after a restart
  * (saved_owners.h). */
 #include "base/hash.h"
-#include "membership/membership.h"
-#include "membership/membership_internal.h"
+#include "membership/protocol/exchange/snapshot.h"
+#include "membership/owners/owners.h"
+#include "membership/owners/owners_internal.h"
 #include "membership/state/dead_owners.h"
-#include "membership/state/owner_list.h"
 #include "membership/state/saved_owners.h"
 
 /* A node that has left belongs to no cluster. */
@@ -28,8 +28,8 @@ static uint64_t hash_of(const struct member *member) {
     return hash64_seeded(&record->address, sizeof(record->address), hash);
 }
 
-uint64_t membership_owners_digest(const struct membership *membership) {
-    const struct node_state *state = &membership->state;
+uint64_t owners_saved_digest(const struct owners *owners) {
+    const struct node_state *state = owners->state;
     uint64_t digest = 0;
     for (uint32_t slot = 1; node_state_keeps_dead_owners(state) && slot < state->table.count;
          slot++) {
@@ -46,9 +46,8 @@ static struct update update_of(const struct node_state *state, uint32_t slot) {
                                         : snapshot_alive_update(member);
 }
 
-struct saved_owners *membership_save_owners(const struct membership *membership,
-                                            struct memory *memory) {
-    const struct node_state *state = &membership->state;
+struct saved_owners *owners_save(const struct owners *owners, struct memory *memory) {
+    const struct node_state *state = owners->state;
     size_t size = 0;
     for (uint32_t slot = 1; slot < state->table.count; slot++) {
         if (is_saved(state, slot)) {
@@ -64,8 +63,8 @@ struct saved_owners *membership_save_owners(const struct membership *membership,
     struct bytes_writer writer = bytes_writer_of(saved->bytes, saved->size);
     bytes_put_u64(&writer, state->settings.ring_parameters);
     const bool is_current = dead_owners_age(state).confirmed_ms == 0;
-    bytes_put_u64(&writer, is_current ? node_state_wall_ms(state) : state->confirmed_ms);
-    bytes_put_u64(&writer, state->founded_ms);
+    bytes_put_u64(&writer, is_current ? node_state_wall_ms(state) : state->owners->confirmed_ms);
+    bytes_put_u64(&writer, state->owners->founded_ms);
     for (uint32_t slot = 1; slot < state->table.count; slot++) {
         if (is_saved(state, slot)) {
             const struct update update = update_of(state, slot);
@@ -76,9 +75,8 @@ struct saved_owners *membership_save_owners(const struct membership *membership,
 }
 
 /* A removal is final for its incarnation, so only that is restored as it was. */
-static bool restore(struct membership *membership, struct update update,
-                    struct record_fields *fields) {
-    struct node_state *state = &membership->state;
+static bool restore(struct owners *owners, struct update update, struct record_fields *fields) {
+    struct node_state *state = owners->state;
     const bool is_awaited = !update.liveness.is_removed;
     if (is_awaited && update.liveness.version != VERSION_OF_RESTORED) {
         fields->generation -= fields->generation > 1;
@@ -91,12 +89,12 @@ static bool restore(struct membership *membership, struct update update,
     }
     const struct merge_result result = merge_update(state, &update, fields, MERGE_SYNC, 0);
     record_release(state->store, update.known);
-    struct missing_member *entry = missing_find(&state->owners.missing, update.name_hash);
+    struct missing_member *entry = missing_find(&state->owners->missing, update.name_hash);
     if (is_awaited && entry != NULL) {
         struct missing_member awaited = *entry;
         awaited.kind = MISSING_AWAITED;
         awaited.cause = HENGE_CAUSE_MISSING;
-        owner_list_update(state, entry, &awaited);
+        owner_list_update(&owners->list, state, entry, &awaited);
     }
     return result.slot != NO_SLOT;
 }
@@ -112,10 +110,8 @@ static bool is_well_formed(struct bytes_reader reader) {
     return !reader.failed;
 }
 
-enum henge_status membership_restore_owners(struct membership *membership,
-                                            const struct saved_owners *saved, uint64_t now_ns) {
-    struct node_state *state = &membership->state;
-    state->now_ns = now_ns;
+enum henge_status owners_restore(struct owners *owners, const struct saved_owners *saved) {
+    struct node_state *state = owners->state;
     if (saved->size == 0 || !node_state_keeps_dead_owners(state)) {
         return HENGE_OK;
     }
@@ -131,15 +127,15 @@ enum henge_status membership_restore_owners(struct membership *membership,
     }
     /* A time in the future means that the clock is wrong, so the list's age is unknown. */
     if (confirmed_ms != 0 && confirmed_ms <= node_state_wall_ms(state)) {
-        state->confirmed_ms = confirmed_ms;
-        state->founded_ms = time_earlier(founded_ms, confirmed_ms);
+        owners->list.confirmed_ms = confirmed_ms;
+        owners->list.founded_ms = time_earlier(founded_ms, confirmed_ms);
     }
     bool is_complete = true;
     struct update update;
     struct record_fields fields;
     while (bytes_left(&reader) > 0 && wire_update_get(&reader, NULL, &update, &fields)) {
-        is_complete &= update.name_hash == state->name_hash || restore(membership, update, &fields);
+        is_complete &= update.name_hash == state->name_hash || restore(owners, update, &fields);
     }
-    own_side_update(&membership->own_side, state);
+    own_side_update(&owners->side, state);
     return is_complete ? HENGE_OK : HENGE_FULL;
 }

@@ -9,10 +9,11 @@
  * The peer replies with a GOSSIP_REPLY that contains its LEFT updates for that generation or a
  * later one, and with an OWNERS that names the members that have been replaced. It omits an empty
  * reply. Gossip thread only. */
-#ifndef MEMBERSHIP_PROTOCOL_PARTITIONS_DEPARTURES_H
-#define MEMBERSHIP_PROTOCOL_PARTITIONS_DEPARTURES_H
+#ifndef MEMBERSHIP_OWNERS_DEPARTURES_H
+#define MEMBERSHIP_OWNERS_DEPARTURES_H
 
 #include "membership/protocol/exchange/message_io.h"
+#include "membership/state/node_state.h"
 
 enum { DEPARTURE_QUERY_MAX = 16 };
 
@@ -27,8 +28,6 @@ void departures_step(struct departure_queries *queries, struct node_state *state
 uint64_t departures_deadline(const struct departure_queries *queries,
                              const struct node_state *state);
 void departures_receive_query(struct node_state *state, struct incoming_message *incoming);
-/* Applies the validated items of an OWNERS_REPLACEMENTS. */
-void departures_receive_replacements(struct node_state *state, struct incoming_message *incoming);
 
 /* The generation that an eviction of this member must name, or 0 if it is unknown or has left. */
 uint64_t departures_evictable_generation(const struct node_state *state, uint64_t name_hash);

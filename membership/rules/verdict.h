@@ -12,8 +12,8 @@
  * member that has not noticed any fault has no grounds for a dispute, so it is outvoted there too.
  *
  * Neither party needs to know who else was on which side, so the sides may overlap. */
-#ifndef MEMBERSHIP_PROTOCOL_PARTITIONS_VERDICT_H
-#define MEMBERSHIP_PROTOCOL_PARTITIONS_VERDICT_H
+#ifndef MEMBERSHIP_RULES_VERDICT_H
+#define MEMBERSHIP_RULES_VERDICT_H
 
 #include "membership/rules/majority.h"
 

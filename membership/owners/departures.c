@@ -1,9 +1,8 @@
 /* departures.c - see departures.h. */
-#include "membership/protocol/partitions/departures.h"
+#include "membership/owners/departures.h"
 #include "base/min_max.h"
 #include "membership/state/merge.h"
 #include "membership/state/record_marks.h"
-#include "membership/state/replacements.h"
 #include "membership/wire/owners_wire.h"
 
 /* The interval between queries doubles with each pass in which nothing has changed. */
@@ -45,7 +44,7 @@ static void ask(struct node_state *state, const struct dead_member_id *members, 
 
 uint64_t departures_deadline(const struct departure_queries *queries,
                              const struct node_state *state) {
-    return state->owners.groups[GROUP_MEMBERS].missing > 0
+    return state->owners->groups[GROUP_MEMBERS].missing > 0
                ? queries->sent_ns +
                      (QUERY_PERIODS * state->settings.probe_period_ns << queries->idle)
                : TIME_NEVER;
@@ -53,7 +52,7 @@ uint64_t departures_deadline(const struct departure_queries *queries,
 
 void departures_step(struct departure_queries *queries, struct node_state *state) {
     /* A node that has refuted a suspicion may have missed gossip. */
-    const uint64_t activity = (uint64_t)state->owners.changes + member_own(state)->version;
+    const uint64_t activity = (uint64_t)state->owners->changes + member_own(state)->version;
     queries->idle = activity == queries->activity ? queries->idle : 0;
     queries->activity = activity;
     if (departures_deadline(queries, state) > state->now_ns) {
@@ -63,7 +62,7 @@ void departures_step(struct departure_queries *queries, struct node_state *state
     uint32_t count = 0;
     const struct missing_member *entry = NULL;
     while (count < DEPARTURE_QUERY_MAX &&
-           (entry = missing_next(&state->owners.missing, &queries->next)) != NULL) {
+           (entry = missing_next(&state->owners->missing, &queries->next)) != NULL) {
         if (entry->kind != MISSING_LEFT) {
             members[count++] = entry->id;
         }
@@ -127,7 +126,8 @@ void departures_receive_query(struct node_state *state, struct incoming_message 
         member.name_hash = bytes_get_u64(&incoming->reader);
         member.generation = bytes_get_u64(&incoming->reader);
         const struct update held = merge_held_update(state, member.name_hash, false);
-        const struct missing_member *entry = missing_find(&state->owners.missing, member.name_hash);
+        const struct missing_member *entry =
+            missing_find(&state->owners->missing, member.name_hash);
         if (has_departed(&held, &member) && departed_count < DEPARTURE_QUERY_MAX) {
             departed[departed_count++] = held;
         } else if (entry != NULL && entry->is_replaced && replaced_count < DEPARTURE_QUERY_MAX) {
@@ -146,18 +146,9 @@ void departures_receive_query(struct node_state *state, struct incoming_message 
     }
 }
 
-void departures_receive_replacements(struct node_state *state, struct incoming_message *incoming) {
-    struct wire_owner item;
-    while (wire_owner_get(&incoming->reader, &item)) {
-        if (item.kind == OWNER_REPLACED) {
-            replacements_adopt(state, &(struct dead_member_id){item.name_hash, item.generation});
-        }
-    }
-}
-
 /* A generation is a start time, so the time of death bounds an unknown one from above. */
 static uint64_t missing_generation(const struct node_state *state, uint64_t name_hash) {
-    const struct missing_member *entry = missing_find(&state->owners.missing, name_hash);
+    const struct missing_member *entry = missing_find(&state->owners->missing, name_hash);
     if (entry == NULL) {
         return 0;
     }

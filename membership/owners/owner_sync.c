@@ -1,5 +1,5 @@
 /* owner_sync.c - see owner_sync.h. */
-#include "membership/protocol/ownership/owner_sync.h"
+#include "membership/owners/owner_sync.h"
 #include "base/mutant.h"
 #include "membership/protocol/exchange/snapshot.h"
 #include "membership/state/dead_owners.h"
@@ -49,30 +49,34 @@ void owner_sync_deinit(struct owner_sync *sync, const struct node_state *state) 
     }
 }
 
-void owner_sync_follow_majority(struct node_state *state, uint64_t majority_ns, uint64_t delay_ns) {
+void owner_sync_follow_majority(struct owner_list *list, const struct node_state *state,
+                                uint64_t majority_ns, uint64_t delay_ns) {
     if (majority_ns == TIME_NEVER) {
-        state->authority_ns = TIME_NEVER;
-    } else if (state->authority_ns == TIME_NEVER || state->authority_ns < majority_ns) {
+        list->authority_ns = TIME_NEVER;
+    } else if (state->owners->authority_ns == TIME_NEVER ||
+               state->owners->authority_ns < majority_ns) {
         /* A list with a history only has to be united with those of the returning members. */
         const uint64_t settling_ns = SETTLING_PERIODS * state->settings.probe_period_ns;
-        state->authority_ns = majority_ns + (state->confirmed_ms != 0 ? settling_ns : delay_ns);
+        list->authority_ns =
+            majority_ns + (state->owners->confirmed_ms != 0 ? settling_ns : delay_ns);
     }
-    if (state->authority_ns <= state->now_ns) {
-        state->confirmed_ms = node_state_wall_ms(state);
-        state->founded_ms = time_earlier(state->founded_ms, state->confirmed_ms);
+    if (state->owners->authority_ns <= state->now_ns) {
+        list->confirmed_ms = node_state_wall_ms(state);
+        list->founded_ms = time_earlier(state->owners->founded_ms, state->owners->confirmed_ms);
     }
 }
 
 /* This node's list includes all of a peer's, and so is at least as recent. */
-static void note_match(struct owner_sync *sync, struct node_state *state, struct list_age peer) {
+static void note_match(struct owner_sync *sync, struct owner_list *list, struct node_state *state,
+                       struct list_age peer) {
     const uint64_t now_ms = node_state_wall_ms(state);
     sync->due_ns = TIME_NEVER;
     if (peer.confirmed_ms < now_ms && peer.founded_ms < now_ms) {
-        state->confirmed_ms = time_later(state->confirmed_ms, now_ms - peer.confirmed_ms);
-        state->founded_ms = time_earlier(state->founded_ms, now_ms - peer.founded_ms);
+        list->confirmed_ms = time_later(state->owners->confirmed_ms, now_ms - peer.confirmed_ms);
+        list->founded_ms = time_earlier(state->owners->founded_ms, now_ms - peer.founded_ms);
     }
-    if (peer.confirmed_ms == 0 && state->authority_ns != TIME_NEVER) {
-        state->authority_ns = time_earlier(state->authority_ns, state->now_ns);
+    if (peer.confirmed_ms == 0 && state->owners->authority_ns != TIME_NEVER) {
+        list->authority_ns = time_earlier(state->owners->authority_ns, state->now_ns);
     }
 }
 
@@ -93,14 +97,14 @@ static bool begin_pull(struct owner_sync *sync, struct node_state *state, struct
                           member_generation(peer), BUCKETS_ALL);
 }
 
-void owner_sync_compared(struct owner_sync *sync, struct node_state *state, struct pulls *pulls,
-                         uint32_t slot, const struct compared *compared) {
+void owner_sync_compared(struct owner_sync *sync, struct owner_list *list, struct node_state *state,
+                         struct pulls *pulls, uint32_t slot, const struct compared *compared) {
     if (!node_state_keeps_dead_owners(state) || !compared->lists_dead_owners ||
         sync->pull != NULL || MUTANT(DEAD_OWNERS_NOT_PULLED)) {
         return;
     }
     if (compared->dead_owners == dead_owners_digest(state)) {
-        note_match(sync, state, compared->list_age);
+        note_match(sync, list, state, compared->list_age);
     } else if (sync->next_pull_ns <= state->now_ns) {
         sync->next_pull_ns =
             state->now_ns + node_state_scaled_ns(state, state->settings.probe_period_ns);
@@ -130,7 +134,7 @@ bool owner_sync_receive(struct owner_sync *sync, const struct node_state *state,
     }
     /* A node without a list of its own needs the owners for its first ring. */
     return is_pulled ? sync->pull->rank != RANK_OLDER
-                     : sync->due_ns != TIME_NEVER && state->confirmed_ms == 0;
+                     : sync->due_ns != TIME_NEVER && state->owners->confirmed_ms == 0;
 }
 
 static bool is_unlisted(const struct owner_pull *pull, const struct node_state *state,
@@ -153,10 +157,10 @@ static bool is_exact_copy(const struct owner_pull *pull, const struct node_state
 static bool is_recent_addition(const struct node_state *state, uint32_t slot) {
     const struct member *member = member_at(state, slot);
     return member->version != VERSION_OF_RESTORED && !member->is_removed &&
-           member_generation(member) + settling_ms(state) > state->confirmed_ms;
+           member_generation(member) + settling_ms(state) > state->owners->confirmed_ms;
 }
 
-static void finish_pull(struct owner_sync *sync, struct node_state *state,
+static void finish_pull(struct owner_sync *sync, struct owner_list *list, struct node_state *state,
                         owner_drop_function *drop, void *context) {
     const struct owner_pull *pull = sync->pull;
     if (pull->rank != RANK_NEWER) {
@@ -167,20 +171,20 @@ static void finish_pull(struct owner_sync *sync, struct node_state *state,
                 drop(context, slot);
             }
         }
-        note_match(sync, state, pull->peer.list_age);
+        note_match(sync, list, state, pull->peer.list_age);
     }
 }
 
-void owner_sync_step(struct owner_sync *sync, struct node_state *state, const struct pulls *pulls,
-                     const struct comparison *comparison, owner_drop_function *drop,
-                     void *context) {
+void owner_sync_step(struct owner_sync *sync, struct owner_list *list, struct node_state *state,
+                     const struct pulls *pulls, const struct comparison *comparison,
+                     owner_drop_function *drop, void *context) {
     if (owner_sync_deadline(sync, state, pulls) > state->now_ns) {
         return;
     }
     uint32_t slot;
     if (sync->pull != NULL) {
         if (pulls->streams[PULL_FOR_DEATHS].is_complete) {
-            finish_pull(sync, state, drop, context);
+            finish_pull(sync, list, state, drop, context);
         }
         owner_sync_deinit(sync, state);
     } else if (table_pick(&state->table, &state->random, &slot, 1) == 1) {

@@ -1,5 +1,5 @@
 /* removal_plan.c - see removal_plan.h. */
-#include "membership/protocol/ownership/removal_plan.h"
+#include "membership/owners/removal_plan.h"
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "membership/state/dead_owners.h"

@@ -4,11 +4,11 @@
  * since other nodes may already have confirmed the newcomers. It reaches the members that are
  * ALIVE, less those that a quorum check (quorum_check.h) shows to be out of reach. A failed probe
  * starts a quorum check, so a healthy cluster has none. Gossip thread only. */
-#ifndef MEMBERSHIP_PROTOCOL_PARTITIONS_OWN_SIDE_H
-#define MEMBERSHIP_PROTOCOL_PARTITIONS_OWN_SIDE_H
+#ifndef MEMBERSHIP_OWNERS_OWN_SIDE_H
+#define MEMBERSHIP_OWNERS_OWN_SIDE_H
 
-#include "membership/protocol/partitions/quorum_check.h"
-#include "membership/protocol/partitions/verdict.h"
+#include "membership/owners/quorum_check.h"
+#include "membership/rules/verdict.h"
 
 /* This node's position in one group. */
 struct standing {

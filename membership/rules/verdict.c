@@ -1,5 +1,5 @@
 /* verdict.c - see verdict.h. */
-#include "membership/protocol/partitions/verdict.h"
+#include "membership/rules/verdict.h"
 #include "base/mutant.h"
 
 enum side side_since(const struct side_history *history, uint64_t since_ns) {

@@ -10,8 +10,8 @@
  *
  * The question is an IDENTITY_QUERY, which every release answers. The result is local, and changes
  * no member's status. Gossip thread only. */
-#ifndef MEMBERSHIP_PROTOCOL_PARTITIONS_QUORUM_CHECK_H
-#define MEMBERSHIP_PROTOCOL_PARTITIONS_QUORUM_CHECK_H
+#ifndef MEMBERSHIP_OWNERS_QUORUM_CHECK_H
+#define MEMBERSHIP_OWNERS_QUORUM_CHECK_H
 
 #include "membership/protocol/exchange/identity_query.h"
 #include "membership/state/node_state.h"

@@ -10,8 +10,8 @@
  *
  * So the delay starts again when an outage ends, which gives its last members time to return.
  * removal_plan.h then decides how many can go. Gossip thread only. */
-#ifndef MEMBERSHIP_PROTOCOL_OWNERSHIP_OWNER_REMOVALS_H
-#define MEMBERSHIP_PROTOCOL_OWNERSHIP_OWNER_REMOVALS_H
+#ifndef MEMBERSHIP_OWNERS_OWNER_REMOVALS_H
+#define MEMBERSHIP_OWNERS_OWNER_REMOVALS_H
 
 #include "membership/rules/removal_limits.h"
 #include "membership/state/node_state.h"

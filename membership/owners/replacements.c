@@ -1,5 +1,5 @@
-/* membership/state/replacements.c - see replacements.h. */
-#include "membership/state/replacements.h"
+/* membership/owners/replacements.c - see replacements.h. */
+#include "membership/owners/replacements.h"
 #include "base/min_max.h"
 #include "base/mutant.h"
 #include "membership/state/forgetting.h"
@@ -16,9 +16,9 @@ static void drop_spare(struct replacements *replacements) {
     replacements->spare_generation = 0;
 }
 
-static void note_arrival(struct node_state *state, uint32_t slot) {
-    struct replacements *replacements = &state->replacements;
-    if (replacements->substitutes < state->owners.vacancies && !MUTANT(LATE_SUCCESSOR_IGNORED)) {
+static void note_arrival(struct replacements *replacements, const struct node_state *state,
+                         uint32_t slot) {
+    if (replacements->substitutes < state->owners->vacancies && !MUTANT(LATE_SUCCESSOR_IGNORED)) {
         replacements->substitutes++;
     } else if (!MUTANT(EARLY_SUCCESSOR_IGNORED)) {
         replacements->spare_slot = slot;
@@ -27,8 +27,8 @@ static void note_arrival(struct node_state *state, uint32_t slot) {
     }
 }
 
-static void note_death(struct node_state *state, uint32_t slot) {
-    struct replacements *replacements = &state->replacements;
+static void note_death(struct replacements *replacements, struct owner_list *list,
+                       struct node_state *state, uint32_t slot) {
     /* A spare that is lost along with an owner replaces nothing, whichever dies first. */
     if (slot == replacements->spare_slot) {
         replacements->substitutes -=
@@ -43,14 +43,14 @@ static void note_death(struct node_state *state, uint32_t slot) {
     if (has_spare || MUTANT(REPLACED_WITHOUT_SUCCESSOR)) {
         replacements->substitutes++;
         replacements->spare_generation = 0;
-        owner_list_propose(state);
+        owner_list_propose(list, state);
     }
 }
 
-void replacements_follow(struct node_state *state, const struct member_change *change,
+void replacements_follow(struct replacements *replacements, struct owner_list *list,
+                         struct node_state *state, const struct member_change *change,
                          bool is_new_name) {
-    struct replacements *replacements = &state->replacements;
-    if (state->owners.is_placed) {
+    if (state->owners->is_placed) {
         return;
     }
     const struct record *record = member_at(state, change->slot)->record;
@@ -62,14 +62,14 @@ void replacements_follow(struct node_state *state, const struct member_change *c
     const bool is_newcomer =
         (is_new_name || was_live) && !state->table.slots[change->slot].is_confirmed;
     /* A substitute is not needed for a member that has returned or was evicted. */
-    replacements->substitutes = min_of(replacements->substitutes, state->owners.vacancies);
+    replacements->substitutes = min_of(replacements->substitutes, state->owners->vacancies);
     if (was_owner && !is_owner) {
         drop_spare(replacements); /* it has replaced this owner, which withdrew */
     } else if (was_owner && change->status == HENGE_DEAD) {
-        note_death(state, change->slot);
+        note_death(replacements, list, state, change->slot);
     } else if (!was_owner && is_owner && change->status < HENGE_DEAD &&
                (is_newcomer || MUTANT(REPLACED_BY_RESTART))) {
-        note_arrival(state, change->slot);
+        note_arrival(replacements, state, change->slot);
     }
 }
 
@@ -77,11 +77,12 @@ static bool is_vacancy(const struct missing_member *entry) {
     return entry->kind != MISSING_LEFT && entry->has_weight && !entry->is_replaced;
 }
 
-static void replace(struct node_state *state, struct missing_member *entry) {
+static void replace(struct replacements *replacements, struct owner_list *list,
+                    struct node_state *state, struct missing_member *entry) {
     struct missing_member replaced = *entry;
     replaced.is_replaced = true;
-    owner_list_update(state, entry, &replaced);
-    state->replacements.substitutes -= state->replacements.substitutes > 0;
+    owner_list_update(list, state, entry, &replaced);
+    replacements->substitutes -= replacements->substitutes > 0;
 }
 
 /* Nodes adopt each other's replacements, so all must choose the same member. They may have seen the
@@ -97,24 +98,26 @@ static struct missing_member *first_vacancy(const struct missing *missing, uint6
     return first;
 }
 
-void replacements_confirm(struct node_state *state, uint64_t before_ns) {
+void replacements_confirm(struct replacements *replacements, struct owner_list *list,
+                          struct node_state *state, uint64_t before_ns) {
     struct missing_member *entry;
-    while (state->replacements.substitutes > 0 &&
-           (entry = first_vacancy(&state->owners.missing, before_ns)) != NULL) {
-        replace(state, entry);
+    while (replacements->substitutes > 0 &&
+           (entry = first_vacancy(&state->owners->missing, before_ns)) != NULL) {
+        replace(replacements, list, state, entry);
     }
-    if (before_ns >= state->owners.last_proposal_ns) {
-        state->replacements.substitutes = 0;
+    if (before_ns >= state->owners->last_proposal_ns) {
+        replacements->substitutes = 0;
     }
-    if (state->replacements.substitutes == 0 && state->replacements.spare_generation == 0) {
-        drop_spare(&state->replacements);
+    if (replacements->substitutes == 0 && replacements->spare_generation == 0) {
+        drop_spare(replacements);
     }
 }
 
-void replacements_adopt(struct node_state *state, const struct dead_member_id *id) {
-    struct missing_member *entry = missing_find(&state->owners.missing, id->name_hash);
+void replacements_adopt(struct replacements *replacements, struct owner_list *list,
+                        struct node_state *state, const struct dead_member_id *id) {
+    struct missing_member *entry = missing_find(&state->owners->missing, id->name_hash);
     if (entry != NULL && is_vacancy(entry) && entry->id.generation <= id->generation) {
-        replace(state, entry);
+        replace(replacements, list, state, entry);
     }
 }
 
@@ -127,14 +130,14 @@ static bool is_in_ring(const struct node_state *state, const struct missing_memb
            !MUTANT(REPLACED_DURING_DELAY);
 }
 
-void replacements_expire(struct node_state *state) {
+void replacements_expire(struct owner_list *list, struct node_state *state) {
     struct missing_member *entry;
-    for (uint32_t index = 0; state->owners.replaced > 0 &&
-                             (entry = missing_next(&state->owners.missing, &index)) != NULL;) {
+    for (uint32_t index = 0; state->owners->replaced > 0 &&
+                             (entry = missing_next(&state->owners->missing, &index)) != NULL;) {
         if (entry->is_replaced && entry->has_weight && !is_in_ring(state, entry)) {
             struct missing_member expired = *entry;
             expired.has_weight = false;
-            owner_list_update(state, entry, &expired);
+            owner_list_update(list, state, entry, &expired);
             forgetting_plan(state, true); /* it may have been listed until now */
         }
     }
@@ -151,8 +154,8 @@ static bool is_any_voter_live(const struct node_state *state) {
 }
 
 bool replacements_are_complete(const struct node_state *state) {
-    const struct owner_list *list = &state->owners;
-    if (!owner_list_includes(state, GROUP_OWNERS, 0) || is_any_voter_live(state)) {
+    const struct owner_list *list = state->owners;
+    if (!owner_list_includes(state->owners, GROUP_OWNERS, 0) || is_any_voter_live(state)) {
         return false;
     }
     /* The survivors are the voters that this node has met. */
@@ -172,11 +175,12 @@ bool replacements_are_complete(const struct node_state *state) {
            !is_majority(dead_survivors, list->groups[GROUP_VOTERS].missing);
 }
 
-void replacements_start_over(struct node_state *state) {
+void replacements_start_over(struct replacements *replacements, struct owner_list *list,
+                             struct node_state *state) {
     struct missing_member *entry;
-    for (uint32_t index = 0; (entry = missing_next(&state->owners.missing, &index)) != NULL;) {
+    for (uint32_t index = 0; (entry = missing_next(&state->owners->missing, &index)) != NULL;) {
         if (entry->is_confirmed) {
-            replace(state, entry);
+            replace(replacements, list, state, entry);
         }
     }
 }

@@ -10,8 +10,8 @@
  * A saved list may be outdated, and name owners that the cluster has long forgotten. So its node
  * also goes on asking until peers have corroborated those, or it has seen the list of a majority.
  * It then keeps the rest to itself. Gossip thread only. */
-#ifndef MEMBERSHIP_PROTOCOL_PARTITIONS_INHERITANCE_H
-#define MEMBERSHIP_PROTOCOL_PARTITIONS_INHERITANCE_H
+#ifndef MEMBERSHIP_OWNERS_INHERITANCE_H
+#define MEMBERSHIP_OWNERS_INHERITANCE_H
 
 #include "membership/protocol/exchange/message_io.h"
 #include "membership/state/node_state.h"

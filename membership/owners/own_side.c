@@ -1,5 +1,5 @@
 /* own_side.c - see own_side.h. */
-#include "membership/protocol/partitions/own_side.h"
+#include "membership/owners/own_side.h"
 #include "base/mutant.h"
 #include "membership/state/owner_list.h"
 
@@ -15,22 +15,22 @@ void own_side_deinit(struct own_side *side, const struct node_state *state) {
 
 static enum side side_in(const struct node_state *state, enum group group,
                          const struct sample *sample) {
-    return side_of(state->owners.groups[group], sample_count_of(sample, state, group));
+    return side_of(state->owners->groups[group], sample_count_of(sample, state, group));
 }
 
 enum side own_side_among_voters(const struct own_side *side, const struct node_state *state) {
-    return side_in(state, owner_list_electorate(&state->owners), side->cluster.quorum_check.result);
+    return side_in(state, owner_list_electorate(state->owners), side->cluster.quorum_check.result);
 }
 
 static enum group deciding_group(const struct node_state *state) {
     return side_in(state, GROUP_OWNERS, NULL) == SIDE_MINORITY
                ? GROUP_OWNERS
-               : owner_list_electorate(&state->owners);
+               : owner_list_electorate(state->owners);
 }
 
 struct head_count own_side_head_count(const struct own_side *side, const struct node_state *state) {
     const enum group group = deciding_group(state);
-    const struct head_count count = state->owners.groups[group];
+    const struct head_count count = state->owners->groups[group];
     const uint32_t reached =
         reached_estimate(count, sample_count_of(side->cluster.quorum_check.result, state, group));
     return (struct head_count){reached, count.suspect + count.alive - reached, count.missing};
@@ -50,7 +50,7 @@ static enum side update_standing(struct standing *standing, const struct node_st
         standing->has_majority |= side == SIDE_MAJORITY;
         return side;
     }
-    const struct head_count count = state->owners.groups[group];
+    const struct head_count count = state->owners->groups[group];
     standing->lost_ns = time_earlier(standing->lost_ns, state->now_ns);
     /* There is nothing to wait for if not even the suspects would make a majority. */
     if (belief_deadline(standing, state) <= state->now_ns ||
@@ -66,7 +66,7 @@ static void verify_recovery(struct own_side *side, const struct node_state *stat
     const struct quorum_check *check = &side->cluster.quorum_check;
     if (side->history.current != SIDE_MAJORITY) {
         side->unverified_ns = side->history.lacked_majority_ns = state->now_ns;
-    } else if (state->owners.groups[GROUP_OWNERS].suspect == 0 || state->is_udp_blocked ||
+    } else if (state->owners->groups[GROUP_OWNERS].suspect == 0 || state->is_udp_blocked ||
                (check->result != NULL && check->result->started_ns >= side->unverified_ns)) {
         side->unverified_ns = 0;
     } else if (side->unverified_ns != 0) {
@@ -114,16 +114,16 @@ void own_side_prove(struct own_side *side, struct node_state *state, uint64_t si
     struct quorum_check *check = &side->cluster.quorum_check;
     if (check->open == NULL && (check->result == NULL || check->result->started_ns < since_ns) &&
         !state->is_udp_blocked) {
-        quorum_check_start(check, state, owner_list_electorate(&state->owners), false);
+        quorum_check_start(check, state, owner_list_electorate(state->owners), false);
     }
 }
 
 uint64_t own_side_proven_ns(const struct own_side *side, const struct node_state *state) {
     const struct quorum_check *check = &side->cluster.quorum_check;
     const struct sample *sample = check->open != NULL ? check->open : check->result;
-    const enum group group = owner_list_electorate(&state->owners);
+    const enum group group = owner_list_electorate(state->owners);
     return sample != NULL && is_majority(sample_count_of(sample, state, group).answered,
-                                         head_count_total(state->owners.groups[group]))
+                                         head_count_total(state->owners->groups[group]))
                ? sample->started_ns
                : TIME_NEVER;
 }
@@ -149,7 +149,7 @@ static bool contradicts_table(const struct quorum_check *check, const struct nod
 }
 
 static void renew_quorum_checks(struct own_side *side, struct node_state *state) {
-    const struct owner_list *list = &state->owners;
+    const struct owner_list *list = state->owners;
     const enum group electorate = owner_list_electorate(list);
     /* A node whose probes all succeed does reach its cluster, if only indirectly or over TCP. While
      * there are suspects, that may just be luck. */

@@ -1,5 +1,5 @@
 /* quorum_check.c - see quorum_check.h. */
-#include "membership/protocol/partitions/quorum_check.h"
+#include "membership/owners/quorum_check.h"
 #include "base/assert.h"
 #include "membership/state/owner_list.h"
 #include "membership/state/suspicion.h"
@@ -19,7 +19,8 @@ void quorum_check_deinit(struct quorum_check *check, const struct node_state *st
 }
 
 static bool is_eligible(const struct node_state *state, enum group group, uint32_t slot) {
-    return member_at(state, slot)->status == HENGE_ALIVE && owner_list_includes(state, group, slot);
+    return member_at(state, slot)->status == HENGE_ALIVE &&
+           owner_list_includes(state->owners, group, slot);
 }
 
 void quorum_check_start(struct quorum_check *check, struct node_state *state, enum group group,
@@ -35,7 +36,7 @@ void quorum_check_start(struct quorum_check *check, struct node_state *state, en
     }
     sample->started_ns = state->now_ns;
     /* Selection sampling (Knuth, TAOCP 3.4.2, algorithm S). */
-    uint32_t left = state->owners.groups[group].alive - is_eligible(state, group, 0);
+    uint32_t left = state->owners->groups[group].alive - is_eligible(state, group, 0);
     for (uint32_t i = 0; left > 0 && sample->count < QUORUM_CHECK_SAMPLE; i++) {
         ASSERT(i < state->table.live_count);
         const uint32_t slot = state->table.live[i];
@@ -166,7 +167,7 @@ struct sample_count sample_count_of(const struct sample *sample, const struct no
     for (uint32_t i = 0; i < sample->count; i++) {
         const struct sampled *sampled = &sample->members[i];
         if (status_of(state, sampled) == HENGE_ALIVE &&
-            owner_list_includes(state, group, sampled->slot)) {
+            owner_list_includes(state->owners, group, sampled->slot)) {
             count.answered += sampled->has_answered;
             count.silent += !sampled->has_answered;
         }

@@ -1,5 +1,5 @@
 /* inheritance.c - see inheritance.h. */
-#include "membership/protocol/partitions/inheritance.h"
+#include "membership/owners/inheritance.h"
 #include "base/min_max.h"
 #include "membership/state/owner_list.h"
 #include "membership/state/record_marks.h"
@@ -32,14 +32,15 @@ void inheritance_begin(struct inheritance *inheritance, const struct node_state 
 
 bool inheritance_is_open(const struct inheritance *inheritance, const struct node_state *state) {
     return inheritance->met_ns == TIME_NEVER ||
-           (state->owners.uncorroborated > 0 && !inheritance->has_seen_majority) ||
+           (state->owners->uncorroborated > 0 && !inheritance->has_seen_majority) ||
            state->now_ns - inheritance->met_ns < SETTLING_PERIODS * state->settings.probe_period_ns;
 }
 
 bool inheritance_is_uninformed(const struct inheritance *inheritance,
                                const struct node_state *state) {
     return inheritance_is_open(inheritance, state) &&
-           2 * (uint64_t)inheritance->voters < head_count_total(state->owners.groups[GROUP_VOTERS]);
+           2 * (uint64_t)inheritance->voters <
+               head_count_total(state->owners->groups[GROUP_VOTERS]);
 }
 
 /* True if a process of this generation did not start together with this node. */
@@ -50,7 +51,7 @@ static bool is_senior(const struct node_state *state, uint64_t generation) {
 
 bool inheritance_is_still_asking(const struct inheritance *inheritance,
                                  const struct node_state *state) {
-    const bool may_have_missed_fault = state->owners.groups[GROUP_OWNERS].suspect > 0 ||
+    const bool may_have_missed_fault = state->owners->groups[GROUP_OWNERS].suspect > 0 ||
                                        is_senior(state, state->table.lowest_generation);
     return inheritance->fetched == 0 ||
            (may_have_missed_fault && inheritance_is_uninformed(inheritance, state));
@@ -58,9 +59,9 @@ bool inheritance_is_still_asking(const struct inheritance *inheritance,
 
 bool inheritance_lacks_voters(const struct inheritance *inheritance,
                               const struct node_state *state) {
-    return state->owners.is_forming && inheritance_is_open(inheritance, state) &&
+    return state->owners->is_forming && inheritance_is_open(inheritance, state) &&
            !inheritance->has_found_voters &&
-           head_count_total(state->owners.groups[GROUP_VOTERS]) < inheritance->voters;
+           head_count_total(state->owners->groups[GROUP_VOTERS]) < inheritance->voters;
 }
 
 /* Asking. */
@@ -68,12 +69,12 @@ bool inheritance_lacks_voters(const struct inheritance *inheritance,
 static bool is_wanted(const struct inheritance *inheritance, const struct node_state *state,
                       enum side side) {
     /* Others may have confirmed the newcomers while this node was away. */
-    if (side != SIDE_MAJORITY && owner_list_newcomers(&state->owners) > 0) {
+    if (side != SIDE_MAJORITY && owner_list_newcomers(state->owners) > 0) {
         return true;
     }
     /* While owners are failing, a peer may yet find that it has admitted this node in a
      * minority. */
-    const struct head_count owners = state->owners.groups[GROUP_OWNERS];
+    const struct head_count owners = state->owners->groups[GROUP_OWNERS];
     return inheritance_is_open(inheritance, state) &&
            (inheritance->fetched < FETCHES_MIN || inheritance_is_uninformed(inheritance, state) ||
             owners.suspect + owners.missing > 0);
@@ -134,7 +135,7 @@ static void end_fetch(struct inheritance *inheritance, const struct node_state *
 
 void inheritance_step(struct inheritance *inheritance, struct node_state *state, enum side side) {
     inheritance->has_found_voters |=
-        head_count_total(state->owners.groups[GROUP_VOTERS]) == inheritance->voters;
+        head_count_total(state->owners->groups[GROUP_VOTERS]) == inheritance->voters;
     if (inheritance_deadline(inheritance, state, side) > state->now_ns) {
         return;
     }
@@ -221,7 +222,7 @@ static bool is_newcomer(const struct node_state *state, uint32_t slot) {
         return false;
     }
     const struct missing_member *entry =
-        missing_find(&state->owners.missing, member_at(state, slot)->record->name_hash);
+        missing_find(&state->owners->missing, member_at(state, slot)->record->name_hash);
     return entry == NULL || !entry->is_confirmed || entry->is_replaced;
 }
 
@@ -229,7 +230,7 @@ static bool put_newcomers(const struct node_state *state, uint64_t requester, ui
                           struct bytes_writer *writer) {
     /* The request may have overtaken the gossip about its sender. */
     if (*index == 0 && table_find(&state->table, requester) == NO_SLOT &&
-        missing_find(&state->owners.missing, requester) == NULL) {
+        missing_find(&state->owners->missing, requester) == NULL) {
         (void)put_newcomer(writer, requester);
     }
     for (; *index < state->table.count; ++*index) {
@@ -254,7 +255,7 @@ static bool is_passed_on(const struct inheritance *inheritance,
 static bool put_missing(const struct inheritance *inheritance, const struct node_state *state,
                         uint32_t age_min_ms, uint32_t *index, struct bytes_writer *writer) {
     const struct missing_member *entry;
-    for (uint32_t next = *index; (entry = missing_next(&state->owners.missing, &next)) != NULL;
+    for (uint32_t next = *index; (entry = missing_next(&state->owners->missing, &next)) != NULL;
          *index = next) {
         const uint32_t age_ms = update_age_ms(state->now_ns - entry->since_ns);
         if (age_ms < age_min_ms || !is_passed_on(inheritance, entry)) {
@@ -326,10 +327,10 @@ static uint32_t put_items(const struct inheritance *inheritance, const struct no
 static uint32_t stated_voters(const struct inheritance *inheritance,
                               const struct node_state *state) {
     const bool is_still_asking =
-        inheritance_is_still_asking(inheritance, state) && state->owners.is_forming;
+        inheritance_is_still_asking(inheritance, state) && state->owners->is_forming;
     return is_still_asking || inheritance_lacks_voters(inheritance, state)
                ? inheritance->voters
-               : head_count_total(state->owners.groups[GROUP_VOTERS]);
+               : head_count_total(state->owners->groups[GROUP_VOTERS]);
 }
 
 void inheritance_answer(const struct inheritance *inheritance, struct node_state *state,
@@ -345,7 +346,7 @@ void inheritance_answer(const struct inheritance *inheritance, struct node_state
                                .is_minority = side == SIDE_MINORITY,
                                .is_settled = side == SIDE_MAJORITY &&
                                              state->suspicions.count == 0 &&
-                                             owner_list_newcomers(&state->owners) == 0 &&
+                                             owner_list_newcomers(state->owners) == 0 &&
                                              !inheritance_is_open(inheritance, state)};
     const struct bytes_writer header = writer;
     wire_owners_put(&writer, &page);

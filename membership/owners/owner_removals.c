@@ -1,9 +1,9 @@
 /* owner_removals.c - see owner_removals.h. */
-#include "membership/protocol/ownership/owner_removals.h"
+#include "membership/owners/owner_removals.h"
 #include "base/hash.h"
 #include "base/min_max.h"
 #include "base/mutant.h"
-#include "membership/protocol/ownership/removal_plan.h"
+#include "membership/owners/removal_plan.h"
 #include "membership/state/dead_owners.h"
 #include "membership/state/suspicion.h"
 
@@ -46,13 +46,13 @@ static bool awaits_same_fault(const struct node_state *state, const struct remov
         }
     }
     const bool is_any_pending =
-        first_pending_ns > 0 || state->owners.groups[GROUP_OWNERS].suspect > 0;
+        first_pending_ns > 0 || state->owners->groups[GROUP_OWNERS].suspect > 0;
     return is_any_pending && last_due_ns < first_pending_ns + fault_ns(state);
 }
 
 static void carry_out(struct owner_removals *removals, struct node_state *state, bool may_remove,
                       removal_function *remove, void *context) {
-    const uint64_t members = hash64_pair(state->table.fingerprint, state->owners.changes);
+    const uint64_t members = hash64_pair(state->table.fingerprint, state->owners->changes);
     struct removal_plan plan;
     if (members == removals->planned || !removal_plan_create(&plan, state)) {
         return;
@@ -92,7 +92,7 @@ void owner_removals_step(struct owner_removals *removals, struct node_state *sta
     removals->review_ns = state->now_ns + state->settings.probe_period_ns;
     const uint64_t delay_ns = state->settings.removal_delay_ns;
     const struct kept_owners kept = count_kept(state);
-    const struct head_count live = state->owners.groups[GROUP_OWNERS];
+    const struct head_count live = state->owners->groups[GROUP_OWNERS];
     const uint32_t owners = live.alive + live.suspect + kept.count;
     const bool is_outage = are_too_many_down(kept.count, owners) && !MUTANT(REMOVALS_UNBOUNDED);
     removals->outage_ns = is_outage ? state->now_ns : removals->outage_ns;

@@ -1,0 +1,90 @@
+/* owners.h - the one owner of the list of owners (state/owner_list.h): who counts toward a
+ * majority, which side of a partition this node is on, and which dead owners stay in the ring.
+ *
+ * An installed ring or a managed topology names its owners. In a gossip ring they are the members
+ * with a weight.
+ *
+ *     joins --> newcomer --confirmed--> voter <--dies, returns--> missing --> replaced or evicted
+ *
+ * A minority must not be able to turn itself into a majority. So a new owner gets its vote, and a
+ * dead one is replaced, only once the voters have shown a majority since.
+ *
+ * The object takes events, and hands the decisions that change the member table to its host. Other
+ * modules read the list through node_state.owners. Gossip thread only. */
+#ifndef MEMBERSHIP_OWNERS_OWNERS_H
+#define MEMBERSHIP_OWNERS_OWNERS_H
+
+#include "membership/owners/host.h"
+#include "membership/rules/removal_limits.h"
+#include "membership/rules/verdict.h"
+#include "membership/state/saved_owners.h"
+
+struct owners;
+
+/* Attaches the list to `state`, whose table must still be empty. Returns NULL if out of memory. */
+struct owners *owners_create(struct node_state *state, const struct owners_host *host);
+/* NULL is ignored. */
+void owners_destroy(struct owners *owners);
+
+/* Events. */
+
+void owners_step(struct owners *owners, const struct owners_context *context);
+uint64_t owners_deadline(const struct owners *owners);
+bool owners_want_watermark(const struct owners *owners);
+
+/* Call this after a merge has changed another member, and all other reactions have run. */
+void owners_member_changed(struct owners *owners);
+/* Call this for every message. */
+void owners_heard(struct owners *owners, uint64_t sender);
+/* Handles an OWNERS or a DEPARTURE_QUERY. */
+void owners_receive(struct owners *owners, struct incoming_message *incoming);
+void owners_answered(struct owners *owners, const struct identity_answer *answer);
+/* The member in `slot` has sent a COMPARE. */
+void owners_compared(struct owners *owners, uint32_t slot, const struct compared *compared);
+/* Call this for each update from a peer's table. Returns false if it must not be merged. */
+bool owners_accept_synced(struct owners *owners, const struct update *update,
+                          const struct incoming_message *incoming);
+/* A probe has failed in a way that may indicate a partition. */
+void owners_probe_failed(struct owners *owners);
+/* Contact with running members has been restored. Call this before owners_member_changed. */
+void owners_healed(struct owners *owners);
+/* This process was paused for long enough to be declared dead. */
+void owners_paused(struct owners *owners);
+/* This node has counted an absence, and can catch up after `delay_ns`. */
+void owners_were_absent(struct owners *owners, uint64_t delay_ns);
+/* This node had left or been evicted, and is joining again. */
+void owners_rejoined(struct owners *owners);
+/* Call this just before a running node switches to the storage policy. */
+void owners_adopt_storage_policy(struct owners *owners);
+/* See membership_owners_changed. */
+void owners_source_changed(struct owners *owners, bool is_placed);
+
+/* Saved state. membership.h describes these. */
+
+uint64_t owners_saved_digest(const struct owners *owners);
+struct saved_owners *owners_save(const struct owners *owners, struct memory *memory);
+enum henge_status owners_restore(struct owners *owners, const struct saved_owners *saved);
+bool owners_restore_missing(struct owners *owners, const struct missing_member *member);
+void owners_stop_awaiting(struct owners *owners, uint64_t wall_ms);
+
+/* Queries. */
+
+bool owners_have_majority(const struct owners *owners);
+bool owners_have_role_majority(const struct owners *owners);
+/* The group in which this node does worst. Members that seem ALIVE but are probably out of reach
+ * count as suspects. */
+struct head_count owners_head_count(const struct owners *owners);
+const struct side_history *owners_side_history(const struct owners *owners);
+/* True while this node is catching up, after it has met its cluster or been absent. */
+bool owners_are_settling(const struct owners *owners);
+/* True if the cluster has had time to remove an owner since then. */
+bool owners_may_have_removed(const struct owners *owners);
+/* What keeps an overdue dead owner in the ring. */
+enum removal_limit owners_removal_limit(const struct owners *owners);
+/* The generation that an eviction of this member must name, or 0 if it is unknown or has left. */
+uint64_t owners_evictable_generation(const struct owners *owners, uint64_t name_hash);
+
+/* Returns which of the list's invariants is violated, or NULL. O(members). */
+const char *owners_verify(const struct owners *owners);
+
+#endif

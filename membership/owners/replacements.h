@@ -1,0 +1,42 @@
+/* membership/owners/replacements.h - takes the dead owners of a gossip ring off the list of owners
+ * (owner_list.h) once other members have taken their place.
+ *
+ * Time cannot tell a crash from a partition, so it takes a *substitute*: an owner that joins under
+ * a new name while another is dead, or shortly before it dies. Each substitute replaces one owner,
+ * when the list is next confirmed. Replacing therefore keeps a majority, but never creates one. The
+ * dead member loses its vote then, and stops being an owner once it has left the ring. It is
+ * not evicted, and is a newcomer if it returns. */
+#ifndef MEMBERSHIP_OWNERS_REPLACEMENTS_H
+#define MEMBERSHIP_OWNERS_REPLACEMENTS_H
+
+#include "membership/owners/list_changes.h"
+
+struct replacements {
+    uint32_t substitutes; /* new owners that have not replaced a dead one yet */
+    /* The last owner that joined while none was missing. Its generation is 0 once it has become a
+     * substitute, and its slot is 0 once that is confirmed. */
+    uint32_t spare_slot;
+    uint64_t spare_generation, spare_ns;
+};
+
+/* Call this after owner_list_follow. `is_new_name` is set if nothing was known under that name. */
+void replacements_follow(struct replacements *replacements, struct owner_list *list,
+                         struct node_state *state, const struct member_change *change,
+                         bool is_new_name);
+/* Call this with owner_list_confirm. */
+void replacements_confirm(struct replacements *replacements, struct owner_list *list,
+                          struct node_state *state, uint64_t before_ns);
+/* A peer knows that this member has been replaced. */
+void replacements_adopt(struct replacements *replacements, struct owner_list *list,
+                        struct node_state *state, const struct dead_member_id *id);
+/* Ends the ownership of replaced members that have left the ring. O(missing members). */
+void replacements_expire(struct owner_list *list, struct node_state *state);
+
+/* Returns true if this node has joined a cluster that had lost its majority, and newcomers have
+ * since taken the place of all survivors. No voter is left then that could confirm them. */
+bool replacements_are_complete(const struct node_state *state);
+/* Replaces all missing voters. */
+void replacements_start_over(struct replacements *replacements, struct owner_list *list,
+                             struct node_state *state);
+
+#endif
