@@ -144,7 +144,7 @@ void returns_declared_dead(struct membership *membership, const struct update *d
     struct death_report report = {.reporter = sender,
                                   .is_of_majority = death->liveness.is_removed,
                                   .versions = death->liveness.version + 1};
-    older_peers_complete_report(state, &membership->own_side, death,
+    older_peers_complete_report(state, owners_head_count(membership->owners), death,
                                 has_resumed ? pause->until_ns - pause->from_ns : 0, &report);
     apply_report(membership, &report);
 }
