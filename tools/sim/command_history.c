@@ -6,6 +6,7 @@
 #include "tools/sim/signals.h"
 #include <inttypes.h>
 #include <jansson.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -126,7 +127,9 @@ int command_run_histories(const struct command *command) {
         return SIM_EXIT_ERROR;
     }
     signals_note();
-    for (uint64_t i = 0; i < command->seeds && signals_noted() == 0; i++) {
+    /* A history must remove its directories even if the reader of its output has gone. */
+    (void)signal(SIGPIPE, SIG_IGN);
+    for (uint64_t i = 0; i < command->seeds && signals_noted() == 0 && !ferror(stdout); i++) {
         options.seed = command->seed + i;
         command_prepare_last_words(command, options.seed);
         if (!history_run(&options, &result)) {

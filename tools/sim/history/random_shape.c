@@ -40,7 +40,7 @@ struct cluster_shape random_shape(uint64_t seed, uint32_t members, uint64_t *dur
     shape.forgets_dead = !shape.is_storage && chance(&random, 25);
     shape.zones = chance(&random, 50) ? 3 : 0;
     const uint64_t periods = lasts_days ? between(&random, 6000, 7000)
-                                        : between(&random, 1000, 1800) * 6 / max_of(size, 6U);
+                                        : between(&random, 900, 1500) * 6 / max_of(size, 6U);
     *duration_ns_out = periods * shape.period_ms * NS_PER_MS;
     assign_roles(&random, members != 0 ? members : size, &shape);
     return shape;

@@ -110,9 +110,8 @@ static void work_meanwhile(struct cluster *cluster) {
     }
 }
 
-static void isolate_some(struct cluster *cluster, uint32_t most, bool are_suspended) {
+static void isolate_some(struct cluster *cluster, uint32_t count, bool are_suspended) {
     struct servers side = cluster_side(cluster, 0);
-    const uint32_t count = between(&cluster->random, 1, most);
     shuffle(&cluster->random, &side);
     for (uint32_t i = 0; i < count; i++) {
         act_isolate(cluster, side.all[i], are_suspended);
@@ -125,7 +124,7 @@ static void miss_work(struct cluster *cluster) {
     const bool are_suspended = chance(&cluster->random, 50);
     const uint64_t begun_ns = cluster->fleet.now_ns;
     cluster_note(cluster, "some members are absent");
-    isolate_some(cluster, most, are_suspended);
+    isolate_some(cluster, between(&cluster->random, 1, most), are_suspended);
     cluster_wait(cluster, between(&cluster->random, 1, 2 * NOTICED_PERIODS));
     if (chance(&cluster->random, 80)) {
         cluster_wait(cluster, NOTICED_PERIODS);
@@ -135,15 +134,18 @@ static void miss_work(struct cluster *cluster) {
     act_reconnect(cluster);
 }
 
-/* Either side may gain members, both new ones and those that were down. */
+/* Either side may gain members, both new ones and those that were down. The closest calls are nearly
+ * even splits in which the smaller side gains them. */
 static void split(struct cluster *cluster) {
     struct random *random = &cluster->random;
     const uint64_t begun_ns = cluster->fleet.now_ns;
     cluster_note(cluster, "the network splits");
-    isolate_some(cluster, cluster_side(cluster, 0).count - 1, false);
+    const uint32_t count = cluster_side(cluster, 0).count;
+    const bool is_close = count > 2 && chance(random, 60);
+    isolate_some(cluster, is_close ? (count - 1) / 2 : between(random, 1, count - 1), false);
     cluster_wait(cluster, NOTICED_PERIODS);
     if (!cluster->shape.forgets_dead) {
-        restart_away(cluster, 80, between(random, 0, 1));
+        restart_away(cluster, 90, is_close ? 1 : between(random, 0, 1));
     }
     if (chance(random, 30)) {
         const struct servers far = cluster_side(cluster, 1);
@@ -164,11 +166,14 @@ static void split(struct cluster *cluster) {
 
 /* Tests what a rollout leaves of the memory of the dead. */
 static void roll_out_and_split(struct cluster *cluster) {
-    if (cluster_count(cluster, FATE_AWAY) == 0) {
-        crash_some(cluster);
-        judge_review(cluster);
+    struct servers side = cluster_side(cluster, 0);
+    shuffle(&cluster->random, &side);
+    cluster_note(cluster, "just under half of the members crash");
+    for (uint32_t i = 0; i < (side.count - 1) / 2 && can_spare(cluster, side.all[i]); i++) {
+        act_crash(cluster, side.all[i], STOP_POWER);
     }
-    maintain_roll_out(cluster);
+    judge_review(cluster);
+    maintain_restart_all(cluster);
     judge_review(cluster);
     split(cluster);
 }
@@ -192,7 +197,7 @@ void episode_run(struct cluster *cluster) {
                                               {miss_work, 8},
                                               {split, 6},
                                               {rest, 3}};
-    if (chance(&cluster->random, 7)) { /* its reviews need a network without loss */
+    if (chance(&cluster->random, 6)) { /* its reviews need a network without loss */
         roll_out_and_split(cluster);
         return;
     }

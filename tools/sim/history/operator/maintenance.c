@@ -62,15 +62,13 @@ static struct servers any_group(struct cluster *cluster) {
     return group;
 }
 
-void maintain_roll_out(struct cluster *cluster) {
+static void roll_out(struct cluster *cluster, struct servers group, uint32_t batch) {
     struct random *random = &cluster->random;
-    struct servers group = any_group(cluster);
     const uint32_t side_count = cluster_side(cluster, 0).count;
     const enum stop stop = chance(random, 50) ? STOP_TERM : between(random, STOP_KILL, STOP_POWER);
     const enum disk disk = chance(random, 40) ? DISK_KEPT : between(random, DISK_MOVED, DISK_NEW);
     const uint32_t down_ms = any_gap_ms(cluster) / 2;
     const uint32_t gap_ms = any_gap_ms(cluster);
-    const uint32_t batch = chance(random, 70) ? 1 : between(random, 1, group.count);
     const bool forgets = disk >= DISK_WIPED || !cluster->shape.has_data_dirs;
     const bool is_hasty = batch > 1 || gap_ms < INFORMED_PERIODS * cluster->shape.period_ms ||
                           cluster->fleet.loss_percent > 0;
@@ -91,6 +89,17 @@ void maintain_roll_out(struct cluster *cluster) {
         }
         cluster_wait_ms(cluster, gap_ms);
     }
+}
+
+void maintain_roll_out(struct cluster *cluster) {
+    struct random *random = &cluster->random;
+    const struct servers group = any_group(cluster);
+    roll_out(cluster, group, chance(random, 70) ? 1 : between(random, 1, group.count));
+}
+
+void maintain_restart_all(struct cluster *cluster) {
+    const struct servers side = cluster_side(cluster, 0);
+    roll_out(cluster, side, between(&cluster->random, (side.count + 1) / 2, side.count));
 }
 
 void maintain_redeploy(struct cluster *cluster) {

@@ -7,6 +7,8 @@
 
 /* Restarts the members under their names. */
 void maintain_roll_out(struct cluster *cluster);
+/* The same for all of them, in one or two batches. */
+void maintain_restart_all(struct cluster *cluster);
 /* Replaces members by servers with new names. The old ones leave. */
 void maintain_redeploy(struct cluster *cluster);
 /* The same, but the old ones are shut down without leaving. */
