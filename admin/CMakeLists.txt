@@ -38,7 +38,8 @@ henge_tool_parts(admin_requests
     requests/certificate_metric.c requests/unreachable_metric.c requests/export_request.c
     requests/config_request.c requests/down_sample.c requests/key_requests.c requests/messages.c
     requests/metrics_text.c requests/own_topology.c requests/reload.c requests/remote.c
-    requests/requests.c requests/stop_request.c requests/transfers_metric.c support/callback.c)
+    requests/requests.c requests/gossip_stop.c requests/stop_request.c
+    requests/transfers_metric.c support/callback.c)
 henge_tool_parts(admin_server support/listen.c server.c support/web_page.c)
 henge_tool_parts(admin_interface admin.c)
 henge_tool_parts(replica_server replica_server/commands.c replica_server/cpus.c

@@ -165,6 +165,7 @@ static void checks_run(struct henge_admin *admin, uint64_t now_ms) {
     known_members_check(&admin->known, now_ms);
     if (now_ms >= admin->checks_due_ms) {
         control_restore(admin, now_ms);
+        gossip_stop_turn(&admin->topology.gossip_stop, now_ms);
         members_save(admin, now_ms, false);
         web_page_check(&admin->web, admin->options->control);
         handlers_log_drops(&admin->handlers);

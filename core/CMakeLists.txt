@@ -4,7 +4,7 @@ henge_room(runtime
         api/conditions_api.c api/health.c api/installed_ring.c api/keys.c api/members.c
         api/memory_bound.c api/node.c api/node_calls.c api/node_check.c api/node_join.c
         api/node_maintain.c api/reader.c api/reconfigure.c api/runtime.c api/runtime_parts.c
-        api/ffi.c api/primary.c
+        api/ffi.c api/primary.c api/stop_check.c
         api/routing.c api/runtime_tables.c api/socket_address.c api/watchdog.c
         metrics/metric_table.c metrics/prometheus.c metrics/stats.c
         roles/detector_role.c roles/gossip_control.c roles/gossip_role.c roles/io_receive.c
@@ -14,7 +14,8 @@ henge_room(runtime
         health/application_conditions.c health/condition_readers.c health/condition_view_file.c
         health/condition_ownership.c health/condition_paths.c health/condition_transfers.c
         health/condition_inputs.c health/condition_network.c health/condition_rules.c
-        health/conditions.c health/down_members.c health/health_report.c health/zone_balance.c
+        health/conditions.c health/down_members.c health/health_report.c
+        health/stop_facts.c health/zone_balance.c
         faults/fault_detector.c faults/link_report.c faults/probe_evidence.c faults/stalls.c
         faults/link_tally.c faults/serving.c faults/suppression.c faults/zones.c
         service/node_census.c service/node_hints.c service/node_topology.c service/service.c

@@ -158,6 +158,9 @@ static json_t *read_run(struct henge_admin *admin, const struct verb *verb, cons
 static json_t *topology_run(struct henge_admin *admin, const struct verb *verb, uint64_t client,
                             const json_t *request) {
     struct own_topology *own = &admin->topology;
+    if (verb->topology == stop_request && !is_managed(admin)) {
+        return gossip_stop_request(own, request);
+    }
     own_topology_observe(own);
     if (own->topology == NULL) {
         return control_error(henge_status_text(HENGE_SYSTEM),

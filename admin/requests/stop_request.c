@@ -84,19 +84,22 @@ static json_t *report_json(const struct henge_stop_report *report, const char *r
     return reply;
 }
 
-static json_t *check(struct own_topology *own, const json_t *request,
+static json_t *check(struct own_topology *own, const json_t *request, bool is_managed,
                      struct henge_stop_query query) {
     struct findings findings = {json_array(), json_array(), json_array(),
                                 (size_t)json_number(request, "ranges_max", RANGES_DEFAULT)};
     struct henge_stop_report report = {.size_bytes = sizeof(report)};
-    char reason[HENGE_REASON_BYTES];
+    char reason[HENGE_REASON_BYTES] = "cannot ask the members; try again";
     uint64_t ticket = (uint64_t)json_number(request, "ticket", 0);
     query.is_local = json_flag(request, "is_local");
     query.on_member = member_add;
     query.on_range = range_add;
     query.context = &findings;
     const enum henge_status status =
-        henge_topology_check_stop(own->topology, &query, &ticket, &report, reason, sizeof(reason));
+        is_managed
+            ? henge_topology_check_stop(own->topology, &query, &ticket, &report, reason,
+                                        sizeof(reason))
+            : gossip_stop_check(&own->gossip_stop, own->node, &query, &ticket, &report, reason);
     json_t *reply;
     if (status == HENGE_OK) {
         reply = report_json(&report, reason, &findings);
@@ -112,13 +115,12 @@ static json_t *check(struct own_topology *own, const json_t *request,
     return reply;
 }
 
-json_t *stop_request(struct own_topology *own, uint64_t client, const json_t *request) {
+static json_t *answer(struct own_topology *own, const json_t *request, bool is_managed) {
     const json_t *members = json_object_get(request, "members");
     const json_t *zones = json_object_get(request, "zones");
     const size_t members_count = json_array_size(members);
     const char **names = calloc(members_count + json_array_size(zones) + 1, sizeof(*names));
     json_t *reply;
-    (void)client;
     if (names == NULL) {
         reply = control_error(henge_status_text(HENGE_NO_MEMORY), "out of memory");
     } else if (!names_read(members, names) || !names_read(zones, names + members_count)) {
@@ -135,8 +137,17 @@ json_t *stop_request(struct own_topology *own, uint64_t client, const json_t *re
                                          .zones_count = json_array_size(zones),
                                          .batch_max =
                                              (uint32_t)json_number(request, "batch_max", 0)};
-        reply = check(own, request, query);
+        reply = check(own, request, is_managed, query);
     }
     free((void *)names);
     return reply;
+}
+
+json_t *stop_request(struct own_topology *own, uint64_t client, const json_t *request) {
+    (void)client;
+    return answer(own, request, true);
+}
+
+json_t *gossip_stop_request(struct own_topology *own, const json_t *request) {
+    return answer(own, request, false);
 }

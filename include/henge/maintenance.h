@@ -1,7 +1,8 @@
-/* henge/maintenance.h - checks whether members of a managed topology can be stopped together.
+/* henge/maintenance.h - checks whether members can be stopped together.
  *
  * Use it before a rolling restart or zone maintenance. `henge topology ok-to-stop` is the same
- * check for scripts.
+ * check for scripts. Call henge_topology_check_stop under a managed topology, and
+ * henge_stop_check_run in gossip mode.
  *
  * Gossip takes a while to notice a failure, so the check does not rely on this node's view alone.
  * It first asks every member which epoch it holds, and counts only those that answer. That takes a
@@ -26,7 +27,7 @@ extern "C" {
 
 /* If several reasons apply, the first one in this order is reported. */
 enum henge_stop_result {
-    HENGE_STOP_STALE_VIEW = 0, /* another member holds a later or a different epoch */
+    HENGE_STOP_STALE_VIEW = 0, /* this node's epoch or view may be outdated */
     HENGE_STOP_NO_QUORUM,      /* some keys would lack a majority of healthy owners */
     HENGE_STOP_STORE_UNUSABLE, /* no coordinator can record a failover now */
     HENGE_STOP_NO_COORDINATOR, /* all coordinators that are known to work would stop */
@@ -94,13 +95,46 @@ struct henge_stop_report {
  *   HENGE_BUSY         The members are being asked. Poll the topology, and call it again.
  *   HENGE_NOT_FOUND    A member or a zone is unknown.
  *   HENGE_INVALID      The query is malformed or names nothing.
- *   HENGE_UNSUPPORTED  The cluster is in gossip mode.
+ *   HENGE_UNSUPPORTED  The cluster is in gossip mode: see henge_stop_check_create.
  *
  * May also return HENGE_STOPPED or HENGE_NO_MEMORY. [may block: allocates] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_topology_check_stop(struct henge_topology *topology, const struct henge_stop_query *query,
                           uint64_t *ticket, struct henge_stop_report *report_out, char *reason_out,
                           size_t reason_bytes);
+
+/* --- Gossip mode --- */
+
+struct henge_stop_check; /* opaque; for one application thread at a time */
+
+/* Starts asking every live member whether it is running. The check uses one reader.
+ *
+ *   HENGE_BUSY         This node is already asking its members. Try again shortly.
+ *   HENGE_UNSUPPORTED  The cluster has a managed topology: see henge_topology_check_stop.
+ *
+ * May also return HENGE_FULL, HENGE_STOPPED or HENGE_NO_MEMORY. [may block] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_stop_check_create(struct henge_node *node, struct henge_stop_check **check_out);
+
+/* Checks whether the cluster, and each role in ring.roles, would keep its majority if the members
+ * stopped now, and whether every key would keep a majority of its owners in both the current and
+ * the next ring. An owner counts only if it has answered, is serving and, on a ring with transfers
+ * (henge/transfers.h), advertises that it has all of its ranges. Without transfers, a key is taken
+ * to have topology.replicas owners.
+ *
+ * In the report, `epoch` and `failing_over` are 0, and the fractions are those of the worst ring.
+ *
+ *   HENGE_BUSY   Call it again shortly. A check lasts as long as gossip needs to reach this node,
+ *                and about a second more if a member is silent.
+ *   HENGE_STALE  The members' answers are more than two seconds old. Create another check.
+ *
+ * The other arguments and results are those of henge_topology_check_stop. [may block] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_stop_check_run(struct henge_stop_check *check, const struct henge_stop_query *query,
+                     struct henge_stop_report *report_out, char *reason_out, size_t reason_bytes);
+
+/* Frees the check, which may be NULL. Call it before henge_node_destroy. [may block] */
+HENGE_PUBLIC void henge_stop_check_destroy(struct henge_stop_check *check);
 
 #ifdef __cplusplus
 }

@@ -36,10 +36,20 @@ class OkToStopTest(DaemonTest):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout
 
+    def test_gossip_mode(self):
+        for name in ("n1", "n2", "n3"):
+            self.start(name, "--ring-policy", "storage")
+        self.assertRegex(self.safe("n3"), r"^SAFE .*its majority\nstopping +n3\n$")
+        self.assertEqual(self.check("n2", "n3").returncode, 3)
+        self.assertEqual(self.check("n4").returncode, 1)
+        self.assertEqual(len(self.safe("--batch", "3", "--quiet").split()), 1)
+        self.request("n2", verb="set-serving", is_serving=False)
+        done = self.check("n3")
+        self.assertEqual((done.returncode, "n2: not serving" in done.stdout), (3, True), done)
+        self.safe("n2")
+
     def test_exit_codes_and_output(self):
         self.start("watcher", "--weight", "0")
-        done = self.check("watcher", node="watcher")
-        self.assertEqual((done.returncode, "no managed topology" in done.stderr), (1, True))
         for number in range(6):
             name = f"n{number + 1}"
             os.mkdir(self.path(name))
@@ -94,11 +104,17 @@ class OkToStopTest(DaemonTest):
         self.assertRegex(done.stdout, r"(?s)^NOT SAFE .* n6: .*OWNERS")
 
     def test_rolling_restart_of_the_manual(self):
+        self.restart_all(0, "--managed -n 4 --zones a,b,c")
+
+    def test_gossip_restart_of_the_manual(self):
+        self.restart_all(1, "-n 4 -- --ring-policy storage", members="n1 n2 n3 n4")
+
+    def restart_all(self, number, options, **variables):
         with open(MANUAL) as file:
-            script = re.search(r"```bash\n(.*?ok-to-stop.*?)```", file.read(), re.S)[1]
+            script = re.findall(r"```bash\n([^`]*ok-to-stop[^`]*)```", file.read())[number]
         directory = self.path("cluster")
         environment = dict(os.environ, PATH=f"{self.work}:{TOOLS}:{os.environ['PATH']}",
-                           CLUSTER=directory, HENGE_CONTROL=directory + "/n1.sock")
+                           CLUSTER=directory, HENGE_CONTROL=directory + "/n1.sock", **variables)
         with open(self.path("ssh"), "w") as file:
             file.write(FAKE_SSH)
         os.chmod(self.path("ssh"), 0o755)
@@ -107,7 +123,7 @@ class OkToStopTest(DaemonTest):
         unreachable = subprocess.run(["bash", "-c", script], env=environment, capture_output=True,
                                      timeout=DEADLINE_S, check=False)
         self.assertNotEqual(unreachable.returncode, 0, "no daemon is running yet")
-        prologue = 'henge cluster up --managed -n 4 --zones a,b,c --dir "$CLUSTER" >&2 || exit\n'
+        prologue = f'henge cluster up --dir "$CLUSTER" {options} >&2 || exit\n'
         done = subprocess.run(["bash", "-c", prologue + script], env=environment, text=True,
                               capture_output=True, timeout=4 * DEADLINE_S, check=False)
         self.assertEqual(done.returncode, 0, done.stderr)

@@ -6,7 +6,7 @@
  * Members that report lossy links, slow syncs or damaged ranges therefore count as faulty, and only
  * coordinators that are known to work count at all, because other members have not tried the
  * store. */
-#include "base/caller_struct.h"
+#include "core/api/stop_check.h"
 #include "services/topology/maintenance/stop_set.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -189,32 +189,12 @@ static enum henge_status check(struct henge_topology *topology,
                                struct henge_stop_report *report, char *reason) {
     if (topology->record == NULL) {
         (void)snprintf(reason, HENGE_REASON_BYTES,
-                       "the cluster has no managed topology, so its keys have no quorums to check");
+                       "the cluster has no managed topology; use henge_stop_check_run");
         return HENGE_UNSUPPORTED;
     }
     const struct roll_call_result *roll_call = roll_call_request(topology, ticket);
     return roll_call == NULL ? HENGE_BUSY
                              : stop_check_run(topology, roll_call, query, report, reason);
-}
-
-static bool are_names(const char *const *names, size_t count) {
-    for (size_t i = 0; i < count; i++) {
-        if (names == NULL || names[i] == NULL) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static bool query_read(const struct henge_stop_query *given, struct henge_stop_query *query) {
-    const size_t first_bytes = CALLER_STRUCT_FIRST_BYTES(struct henge_stop_query, context);
-    if (given == NULL || !caller_struct_has_size(given, first_bytes)) {
-        return false;
-    }
-    caller_struct_read(query, sizeof(*query), first_bytes, given);
-    return are_names(query->members, query->members_count) &&
-           are_names(query->zones, query->zones_count) &&
-           (query->members_count > 0 || query->zones_count > 0 || query->batch_max > 0);
 }
 
 enum henge_status henge_topology_check_stop(struct henge_topology *topology,
@@ -225,9 +205,7 @@ enum henge_status henge_topology_check_stop(struct henge_topology *topology,
     struct henge_stop_report report = {.size_bytes = sizeof(report)};
     char reason[HENGE_REASON_BYTES] = "";
     enum henge_status status = has_node(topology) ? HENGE_OK : HENGE_STOPPED;
-    if (status == HENGE_OK && !query_read(query, &own)) {
-        (void)snprintf(reason, sizeof(reason),
-                       "the query needs its size_bytes, and a member, a zone or a batch size");
+    if (status == HENGE_OK && !stop_query_read(query, &own, reason)) {
         status = HENGE_INVALID;
     }
     if (status == HENGE_OK) {
@@ -235,15 +213,5 @@ enum henge_status henge_topology_check_stop(struct henge_topology *topology,
         status = check(topology, &own, ticket, &report, reason);
         view_leave(topology);
     }
-    if (status == HENGE_OK) {
-        caller_struct_write(report_out,
-                            CALLER_STRUCT_FIRST_BYTES(struct henge_stop_report, failing_over),
-                            &report, sizeof(report));
-    }
-    if (reason_out != NULL && reason_bytes > 0) {
-        (void)snprintf(reason_out, reason_bytes, "%s",
-                       status == HENGE_OK || reason[0] != '\0' ? reason
-                                                               : henge_status_text(status));
-    }
-    return status;
+    return stop_result_write(status, &report, reason, report_out, reason_out, reason_bytes);
 }

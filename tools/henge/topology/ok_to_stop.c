@@ -84,18 +84,22 @@ static void impaired_print(const json_t *impaired, FILE *out) {
 
 static void result_show(const json_t *document, FILE *out) {
     const bool is_safe = json_flag(document, "is_safe");
+    const bool is_managed = json_number(document, "epoch", 0) != 0;
+    const char *safe = is_managed ? "their keys keep a quorum and can fail over"
+                                  : "their keys keep a quorum, and the cluster its majority";
     const double already = json_fraction(document, "already_without_quorum", 0);
     char *stopping = names_text(json_object_get(document, "stopping"), NAMES_SHOWN);
     label_print(is_safe ? "SAFE" : "NOT SAFE", out);
-    (void)wrapped_print(is_safe ? "their keys keep a quorum and can fail over"
-                                : json_text(document, "reason", "?"),
-                        out);
+    (void)wrapped_print(is_safe ? safe : json_text(document, "reason", "?"), out);
     label_print("stopping", out);
     (void)wrapped_print(stopping != NULL ? stopping : "?", out);
     free(stopping);
-    label_print("failover", out);
-    fprintf(out, "%.3g%% of the keys have their primary there in epoch %" PRId64 "\n",
-            100 * json_fraction(document, "failing_over", 0), json_number(document, "epoch", 0));
+    if (is_managed) {
+        label_print("failover", out);
+        fprintf(out, "%.3g%% of the keys have their primary there in epoch %" PRId64 "\n",
+                100 * json_fraction(document, "failing_over", 0),
+                json_number(document, "epoch", 0));
+    }
     impaired_print(json_object_get(document, "impaired"), out);
     if (already > 0) {
         label_print("already", out);
@@ -206,9 +210,11 @@ int verb_topology_ok_to_stop(int argc, char **argv) {
         .options = options,
         .parser = stop_parse,
         .args_doc = "[NAME...]",
-        .doc = "Checks whether every key would keep a quorum of healthy owners, and could fail "
-               "over, if these members stopped now. It asks all members first, and counts only "
-               "those that answer. It changes and reserves nothing.\v"
+        .doc = "Checks whether every key would keep a quorum of healthy owners if these members "
+               "stopped now. Under a managed topology, the keys must also be able to fail over. In "
+               "gossip mode, the cluster must keep its majority, and an owner must be serving and "
+               "have its data. It asks all members first, and counts only those that answer. It "
+               "changes and reserves nothing.\v"
                "Exit codes: 0 safe, 3 not safe, 1 the check failed or a name is unknown, 2 usage "
                "error.",
         .children = common_options_child};
