@@ -6,6 +6,7 @@
  * claim a moment ago, so the check lasts at least as long as gossip takes to arrive. */
 #include "core/api/stop_check.h"
 #include "base/caller_struct.h"
+#include "core/health/conditions.h"
 #include "core/health/stop_facts.h"
 #include "core/node/stores/stop_decision.h"
 #include "core/runtime/node_guard.h"
@@ -93,7 +94,8 @@ static void release_absent(struct henge_stop_check *check) {
 
 /* Returns HENGE_BUSY if the list of absent owners has had to grow. */
 static enum henge_status gather_facts(struct henge_stop_check *check) {
-    struct control control = {.kind = CONTROL_STOP_FACTS, .stop_facts = &check->call};
+    const struct conditions_call call = {.stop_facts = &check->call};
+    struct control control = {.kind = CONTROL_CONDITIONS, .conditions = &call};
     const enum henge_status status = node_control(check->node, &control);
     if (status != HENGE_OK || check->call.facts.absent_count <= check->call.absent_capacity) {
         return status;

@@ -11,6 +11,7 @@
 #include "core/health/condition_transfers.h"
 #include "core/health/down_members.h"
 #include "core/health/health_report.h"
+#include "core/health/stop_facts.h"
 #include "core/runtime/runtime_internal.h"
 #include <string.h>
 
@@ -214,6 +215,10 @@ static enum henge_status serve_application(struct henge_node *node,
 
 enum henge_status conditions_serve(struct henge_node *node, const struct conditions_call *call,
                                    uint64_t now_ns) {
+    if (call->stop_facts != NULL) {
+        stop_facts_serve(node, call->stop_facts, conditions_routing_fault(node), now_ns);
+        return HENGE_OK;
+    }
     if (call->application != NULL) {
         return serve_application(node, call->application, now_ns);
     }

@@ -1,12 +1,11 @@
 /* core/health/stop_facts.c - see stop_facts.h. */
 #include "core/health/stop_facts.h"
-#include "core/health/conditions.h"
 #include "core/health/down_members.h"
 #include "core/runtime/runtime_internal.h"
 #include <stdio.h>
 
-static const char *find_doubt(const struct henge_node *node, struct stop_facts_call *call) {
-    const char *fault = conditions_routing_fault(node);
+static const char *find_doubt(const struct henge_node *node, struct stop_facts_call *call,
+                              const char *fault) {
     if (fault != NULL) {
         (void)snprintf(call->doubt, sizeof(call->doubt), "it has the condition %s", fault);
         return call->doubt;
@@ -20,11 +19,12 @@ static const char *find_doubt(const struct henge_node *node, struct stop_facts_c
     return NULL;
 }
 
-void stop_facts_serve(struct henge_node *node, struct stop_facts_call *call, uint64_t now_ns) {
+void stop_facts_serve(struct henge_node *node, struct stop_facts_call *call, const char *fault,
+                      uint64_t now_ns) {
     const struct missing_member *down;
     gossip_node_publish_ordered(node->gossip, now_ns);
     call->spread_ns = membership_dissemination_bound_ns(node->gossip->membership);
-    call->facts = (struct stop_facts){.doubt = find_doubt(node, call),
+    call->facts = (struct stop_facts){.doubt = find_doubt(node, call, fault),
                                       .replicas = node->config.topology_replicas,
                                       .electorate = membership_head_count(node->gossip->membership),
                                       .absent = call->absent};

@@ -1,5 +1,5 @@
 /* core/health/stop_facts.h - gathers what a stop check needs besides a view
- * (core/node/stores/stop_decision.h), through the control call CONTROL_STOP_FACTS. */
+ * (core/node/stores/stop_decision.h), through the control call CONTROL_CONDITIONS. */
 #ifndef CORE_HEALTH_STOP_FACTS_H
 #define CORE_HEALTH_STOP_FACTS_H
 
@@ -16,7 +16,8 @@ struct stop_facts_call {
     char doubt[HENGE_CONDITION_NAME_BYTES + 32];
 };
 
-/* Gossip thread. Also publishes any pending view. */
-void stop_facts_serve(struct henge_node *node, struct stop_facts_call *call, uint64_t now_ns);
+/* Gossip thread. Also publishes any pending view. `fault` is that of conditions_routing_fault. */
+void stop_facts_serve(struct henge_node *node, struct stop_facts_call *call, const char *fault,
+                      uint64_t now_ns);
 
 #endif

@@ -21,7 +21,6 @@ struct key_round;
 struct node_census;
 struct node_facts;
 struct app_loop;
-struct stop_facts_call;
 struct store_call;
 struct topology_link_call;
 struct waker;
@@ -54,8 +53,7 @@ enum control_kind {
     CONTROL_BROADCASTS_UNSUBSCRIBE,
     CONTROL_RECONFIGURE,
     CONTROL_KEYS,
-    CONTROL_CENSUS,     /* node_census.h */
-    CONTROL_STOP_FACTS, /* stop_facts.h */
+    CONTROL_CENSUS, /* node_census.h */
     CONTROL_CONDITIONS,
     CONTROL_LOG, /* `value`, at the level `number`; it has no node */
 };
@@ -87,7 +85,6 @@ struct control {
     struct store_call *store;
     struct topology_link_call *link;
     struct node_census *census; /* the one to start; NULL ends the current one */
-    struct stop_facts_call *stop_facts;
     const struct conditions_call *conditions;
     struct henge_events *events;
     struct broadcast_subscriber *subscriber;

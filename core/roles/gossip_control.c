@@ -10,7 +10,6 @@
 #include "core/node/node_halves.h"
 #include "core/node/own_record.h"
 #include "core/service/node_census.h"
-#include "core/health/stop_facts.h"
 #include "core/events/node_event.h"
 #include "core/roles/node_lifecycle.h"
 #include "core/runtime/view_holders.h"
@@ -495,9 +494,6 @@ static enum henge_status delegate(struct control *control, uint64_t now_ns) {
         return conditions_serve(control->node, control->conditions, now_ns);
     case CONTROL_TOPOLOGY_LINK:
         return topology_link_serve(control->node, control->link);
-    case CONTROL_STOP_FACTS:
-        stop_facts_serve(control->node, control->stop_facts, now_ns);
-        return HENGE_OK;
     case CONTROL_CENSUS:
         return node_census_control(control, now_ns);
     default:
@@ -544,8 +540,7 @@ static bool control_step(struct gossip_role *role, struct control *control, uint
         return true;
     }
     if (control->kind == CONTROL_CONDITIONS || control->kind == CONTROL_TOPOLOGY_LINK ||
-        control->kind == CONTROL_BROADCAST || control->kind == CONTROL_CENSUS ||
-        control->kind == CONTROL_STOP_FACTS) {
+        control->kind == CONTROL_BROADCAST || control->kind == CONTROL_CENSUS) {
         control->result = delegate(control, now_ns);
         role_loop_touch(&role->loop, node->id); /* it may need a timer, or have packets to send */
         return true;
