@@ -33,8 +33,8 @@ void AnnotateIgnoreWritesEnd(const char *file, int line);
 #define SANITIZER_BLIND __attribute__((noinline, no_sanitize("thread")))
 #define SANITIZER_RELEASE(address) __tsan_release((void *)(uintptr_t)(address))
 #define SANITIZER_ACQUIRE(address) __tsan_acquire((void *)(uintptr_t)(address))
-/* A full fence. gcc rejects atomic_thread_fence under TSan. */
-#define SANITIZER_FENCE() __asm__ volatile("lock; addl $0, 0(%%rsp)" ::: "memory", "cc")
+/* A full fence. gcc rejects atomic_thread_fence under TSan, but accepts the older builtin. */
+#define SANITIZER_FENCE() __sync_synchronize()
 /* SANITIZER_BLIND does not cover library calls that TSan intercepts, such as memcpy; these do. */
 #define SANITIZER_QUIET_BEGIN()                                                                    \
     (AnnotateIgnoreReadsBegin(__FILE__, __LINE__), AnnotateIgnoreWritesBegin(__FILE__, __LINE__))

@@ -24,6 +24,7 @@ if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
         SCRIPT ${tools}/manual ARGUMENTS --check $<TARGET_FILE_DIR:henged>)
     henge_check_test(check_reference TIER ci SCRIPT reference.sh ARGUMENTS ${PROJECT_BINARY_DIR})
     henge_check_test(check_headers TIER ci SCRIPT headers.sh ARGUMENTS ${PROJECT_BINARY_DIR})
+    henge_check_test(check_sanitizer_fence TIER ci SCRIPT sanitizer_fence.sh)
     henge_check_test(check_old_glibc TIER ci SCRIPT old_glibc.sh ARGUMENTS ${PROJECT_BINARY_DIR})
     henge_check_test(check_old_liburing TIER ci SCRIPT old_liburing.sh ARGUMENTS ${PROJECT_BINARY_DIR})
     henge_check_test(check_without_replication TIER ci
