@@ -287,6 +287,14 @@ static struct protection scan_readers(struct epoch_domain *domain) {
     return found;
 }
 
+/* A process that was restored from a checkpoint may have lost its registration, as with CRIU 3.17.
+ * Registering again is enough, because nothing is released until a barrier has succeeded. */
+static bool fence_all_threads(void) {
+    return membarrier(MEMBARRIER_CMD_PRIVATE_EXPEDITED) ||
+           (errno == EPERM && membarrier(MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED) &&
+            membarrier(MEMBARRIER_CMD_PRIVATE_EXPEDITED));
+}
+
 /* The writer's full fence, which also replaces the readers' fences if the kernel has membarrier.
  * Returns false if the kernel is temporarily out of memory. */
 static bool barrier(struct epoch_domain *domain) {
@@ -294,8 +302,8 @@ static bool barrier(struct epoch_domain *domain) {
         return true;
     }
     SANITIZER_FENCE();
-    if (domain->is_asymmetric && !membarrier(MEMBARRIER_CMD_PRIVATE_EXPEDITED)) {
-        ASSERT(errno == ENOMEM && "a process that has registered is not refused");
+    if (domain->is_asymmetric && !fence_all_threads()) {
+        ASSERT(errno == ENOMEM && "membarrier is now denied; allow it in the seccomp filter");
         return false;
     }
     domain->is_barrier_due = false;
