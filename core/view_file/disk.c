@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 enum { SLICE_BYTES = 16 * 1024, OPEN_FLAGS = O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY };
+enum { LINKS_MAX = 40 }; /* the kernel's limit */
 
 #define TEMPORARY_SUFFIX ".henge-new"
 #define EXTENSION_SUFFIX ".henge-ext"
@@ -68,6 +69,30 @@ bool view_disk_extension_path(const char *path, char extension_out[PATH_MAX]) {
         return false;
     }
     return true;
+}
+
+/* Directories are left to the kernel. realpath would misread those that only the kernel can
+ * resolve, such as /proc/PID/root of a publisher in another container. */
+bool view_disk_extension_find(const char *path, char extension_out[PATH_MAX]) {
+    char file[PATH_MAX];
+    char *target = extension_out; /* scratch space until the end */
+    (void)snprintf(file, sizeof(file), "%s", path);
+    for (int links = 0; links <= LINKS_MAX; links++) {
+        const ssize_t size = readlink(file, target, PATH_MAX);
+        if (size < 0) {
+            return errno == EINVAL && view_disk_extension_path(file, extension_out);
+        }
+        const char *slash = strrchr(file, '/');
+        const size_t kept = target[0] == '/' || slash == NULL ? 0 : (size_t)(slash + 1 - file);
+        if (kept + (size_t)size + sizeof(EXTENSION_SUFFIX) > PATH_MAX) {
+            errno = EOVERFLOW; /* unlike with ENAMETOOLONG, the extension may exist */
+            return false;
+        }
+        memcpy(file + kept, target, (size_t)size);
+        file[kept + (size_t)size] = '\0';
+    }
+    errno = ELOOP;
+    return false;
 }
 
 bool view_disk_replace_extension(const char *path, const struct view_image *image) {

@@ -14,6 +14,9 @@ void view_disk_resolve(const char *path, char resolved_out[PATH_MAX]);
 
 /* Returns false, and sets errno, if the result would be too long. */
 bool view_disk_extension_path(const char *path, char extension_out[PATH_MAX]);
+/* Likewise, for a follower. The extension is next to the view file itself, so this follows `path`
+ * for as long as it names a symbolic link. Returns false, and sets errno, if that fails. */
+bool view_disk_extension_find(const char *path, char extension_out[PATH_MAX]);
 
 /* Atomically replaces the file with a sealed image. On failure, errno has the cause. */
 bool view_disk_replace(const char *path, const struct view_image *image);

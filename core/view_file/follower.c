@@ -202,7 +202,7 @@ static enum henge_status read_state(struct henge_follower *follower, int fd,
 static enum henge_status read_extension(struct henge_follower *follower, struct image_part *out,
                                         bool *exists_out) {
     char path[PATH_MAX];
-    const int fd = view_disk_extension_path(follower->path, path) ? open(path, OPEN_FLAGS) : -1;
+    const int fd = view_disk_extension_find(follower->path, path) ? open(path, OPEN_FLAGS) : -1;
     *exists_out = fd >= 0 || (errno != ENOENT && errno != ENAMETOOLONG);
     if (fd < 0) {
         return HENGE_OK;

@@ -158,6 +158,28 @@ Test(follower, is_not_healthy_if_the_publishers_condition_cannot_be_written_or_r
     cr_assert(henge_follower_is_healthy(followed.follower, NULL, 0));
 }
 
+static void link_to(const char *target, const char *name, char path_out[PATH_MAX]) {
+    (void)snprintf(path_out, PATH_MAX, "%s/%s", followed.directory, name);
+    (void)unlink(path_out);
+    cr_assert_eq(symlink(target, path_out), 0);
+}
+
+Test(follower, learns_the_publishers_condition_through_symbolic_links) {
+    char inner[PATH_MAX], outer[PATH_MAX], through_proc[PATH_MAX];
+    (void)snprintf(through_proc, sizeof(through_proc), "/proc/self/root%s", followed.path);
+    const char *targets[] = {followed.path, strrchr(followed.path, '/') + 1, through_proc};
+    link_to("./inner", "outer", outer);
+    restart_follower(outer); /* the link dangles, and later changes its target */
+    for (size_t i = 0; i < sizeof(targets) / sizeof(*targets); i++) {
+        link_to(targets[i], "inner", inner);
+        cr_assert_eq(write_running("isolated"), 0);
+        expect_unhealthy(HENGE_OK, "reports isolated");
+        cr_assert(write_running(NULL) == 0 && followed_refresh() == HENGE_OK);
+        cr_assert(henge_follower_is_healthy(followed.follower, NULL, 0));
+    }
+    cr_assert(unlink(inner) == 0 && unlink(outer) == 0);
+}
+
 Test(follower, loads_no_ring_for_a_change_of_liveness_or_of_a_record) {
     struct stat before, after;
     restart_follower(followed.path);
