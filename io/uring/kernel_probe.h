@@ -18,8 +18,9 @@ struct kernel_features {
 
 /* True if every feature that io/uring/ needs is available. Otherwise reason_out (possibly
  * truncated) names the missing one. It tests them on a small private ring and socket pair, because
- * seccomp, a container or a sysctl may disable what the kernel version promises. Any thread. [may
- * block: a few system calls, at most one second] */
+ * seccomp, a container or a sysctl may disable what the kernel version promises. Any thread, but
+ * the kernel later interrupts it (see uring_transport.c). [may block: a few system calls, at most
+ * one second] */
 bool kernel_probe_io_uring(struct kernel_features *features_out, char *reason_out,
                            size_t reason_bytes);
 

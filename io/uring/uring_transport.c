@@ -1,6 +1,10 @@
 /* io/uring/uring_transport.c - the ring itself, which one thread creates and the polling thread
  * then enables and owns.
  *
+ * When a ring is closed, the kernel interrupts every thread that has created or entered it, and
+ * calls such as recv with a timeout then fail with EINTR. So unless the application runs the loop,
+ * a temporary thread creates the rings. Registering with a ring or closing it has no such effect.
+ *
  * The completion queue is sized for bursts, not for the worst case. On overflow, the kernel buffers
  * the excess (IORING_FEAT_NODROP), ends multishot receives without an error, and delivers the
  * excess at the next enter. The receives are restarted because F_MORE is missing. */
@@ -13,6 +17,8 @@
 #include "io/transport/socket.h"
 #include <errno.h>
 #include <poll.h>
+#include <pthread.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -292,6 +298,40 @@ static bool set_up_ring(struct uring_loop *loop, char *reason_out, size_t reason
     return result >= 0;
 }
 
+struct ring_setup {
+    struct uring_loop *loop;
+    char *reason;
+    size_t reason_bytes;
+    bool is_ready;
+};
+
+static void *ring_setup_run(void *argument) {
+    struct ring_setup *setup = argument;
+    setup->is_ready = set_up_ring(setup->loop, setup->reason, setup->reason_bytes);
+    return NULL;
+}
+
+/* The thread runs none of the application's callbacks, and blocks all signals. */
+static bool set_up_ring_on_thread(struct uring_loop *loop, char *reason_out, size_t reason_bytes) {
+    struct ring_setup setup = {.loop = loop, .reason = reason_out, .reason_bytes = reason_bytes};
+    pthread_t thread;
+    sigset_t all, before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    const int error = pthread_create(&thread, NULL, ring_setup_run, &setup);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (error != 0) {
+        reason_write(reason_out, reason_bytes, "cannot start a thread to set up io_uring: %s",
+                     error_text(error));
+        return false;
+    }
+    int cancel_state; /* the thread uses this stack, and joining is a cancellation point */
+    (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
+    pthread_join(thread, NULL);
+    (void)pthread_setcancelstate(cancel_state, NULL);
+    return setup.is_ready;
+}
+
 static bool allocate_parts(struct uring_loop *loop) {
     struct memory *memory = loop->transport.memory;
     const struct transport_settings *settings = &loop->transport.settings;
@@ -322,7 +362,10 @@ static enum henge_status uring_create(struct transport *transport, char *reason_
     if (!allocate_parts(loop)) {
         return HENGE_NO_MEMORY;
     }
-    if (!set_up_ring(loop, reason_out, reason_bytes)) {
+    const bool has_ring = transport->settings.has_external_loop
+                              ? set_up_ring(loop, reason_out, reason_bytes)
+                              : set_up_ring_on_thread(loop, reason_out, reason_bytes);
+    if (!has_ring) {
         return HENGE_UNSUPPORTED;
     }
     const enum henge_status status = uring_receive_init(loop);

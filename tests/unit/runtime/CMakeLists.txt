@@ -17,6 +17,7 @@ henge_unit_test(test_runtime TIER quick
         test_gossip_scale.c
         test_inline_reader.c
         test_installed_ring.c
+        test_interruptions.c
         test_key_file.c
         test_reconfigure.c
         test_role_queues.c
