@@ -21,7 +21,8 @@ enum {
     ADDRESS_FRAME_BYTES = FRAME_HEADER_BYTES + 1 + 16 + 2,
     CONNECTION_BYTES = 16 * 1024, /* the send or receive buffer */
     CONNECTIONS_PER_BUFFER = 8,
-    FREE_SHARE = 3 /* a third of the connections is kept free for new peers */
+    FREE_SHARE = 3, /* a third of the connections is kept free for new peers */
+    UNAUTHENTICATED_SHARE = 12
 };
 
 struct tcp_connection {
@@ -30,8 +31,9 @@ struct tcp_connection {
     struct henge_address peer;
     bool is_outgoing;
     bool is_open;
-    bool has_handshake;  /* an incoming connection has announced datagrams */
-    bool awaits_address; /* an incoming connection has requested the sender's */
+    bool has_handshake;      /* an incoming connection has announced datagrams */
+    bool awaits_address;     /* an incoming connection has requested the sender's */
+    bool is_unauthenticated; /* it is in that list */
     bool is_writing;
     bool is_closing;
     uint8_t request;       /* an outgoing connection reads into this, which also detects EOF */
@@ -46,8 +48,9 @@ struct tcp_datagrams {
     struct tcp_connection *connections;
     uint32_t first_slot;
     uint32_t count;
-    uint32_t taken;      /* connections in use */
-    uint32_t closing;    /* the subset of `taken` that is closing */
+    uint32_t taken;   /* connections in use */
+    uint32_t closing; /* the subset of `taken` that is closing */
+    uint32_t unauthenticated_count;
     struct map outgoing; /* endpoint and peer -> its connection */
     struct buffer_pool received;
     struct list_link used;
@@ -126,14 +129,24 @@ static struct tcp_connection *begin(struct tcp_datagrams *tcp, uint32_t stream, 
                                     const struct henge_address *peer, bool is_outgoing) {
     struct tcp_connection *connection = connection_of(tcp, stream);
     ASSERT(connection->stream == TRANSPORT_NO_STREAM);
-    *connection = (struct tcp_connection){
-        .stream = stream, .endpoint = endpoint, .peer = *peer, .is_outgoing = is_outgoing};
+    *connection = (struct tcp_connection){.stream = stream,
+                                          .endpoint = endpoint,
+                                          .peer = *peer,
+                                          .is_outgoing = is_outgoing,
+                                          .is_unauthenticated = !is_outgoing};
     list_init(&connection->use);
     list_init(&connection->work);
     list_insert_last(is_outgoing ? &tcp->used : &tcp->unauthenticated, &connection->use);
+    tcp->unauthenticated_count += is_outgoing ? 0 : 1;
     tcp->taken++;
     connection->bytes = memory_alloc(tcp->transport->memory, CONNECTION_BYTES, HENGE_MEMORY_NET);
     return connection->bytes != NULL ? connection : NULL;
+}
+
+static void unlist(struct tcp_datagrams *tcp, struct tcp_connection *connection) {
+    tcp->unauthenticated_count -= connection->is_unauthenticated ? 1 : 0;
+    connection->is_unauthenticated = false;
+    list_remove(&connection->use);
 }
 
 /* Takes the connection out of service. */
@@ -143,7 +156,7 @@ static void forget(struct tcp_datagrams *tcp, struct tcp_connection *connection)
     if (found != NULL && *found == (uint32_t)(connection - tcp->connections)) {
         (void)map_remove(&tcp->outgoing, key);
     }
-    list_remove(&connection->use);
+    unlist(tcp, connection);
     list_remove(&connection->work);
 }
 
@@ -239,11 +252,21 @@ static void continue_write(struct tcp_datagrams *tcp, struct tcp_connection *con
     }
 }
 
+static uint32_t excess(const struct tcp_datagrams *tcp) {
+    const uint32_t busy = tcp->taken - tcp->closing,
+                   busy_max = tcp->count - tcp->count / FREE_SHARE;
+    return busy > busy_max ? busy - busy_max : 0;
+}
+
+static uint32_t unauthenticated_excess(const struct tcp_datagrams *tcp) {
+    const uint32_t share = tcp->count / UNAUTHENTICATED_SHARE;
+    return tcp->unauthenticated_count > share ? tcp->unauthenticated_count - share : 0;
+}
+
 /* Connections with unwritten datagrams are kept. */
-static void close_excess(struct tcp_datagrams *tcp, struct list_link *from) {
-    const uint32_t busy_max = tcp->count - tcp->count / FREE_SHARE;
-    struct list_link *link = from->next;
-    while (link != from && tcp->taken - tcp->closing > busy_max) {
+static void close_least_used(struct tcp_datagrams *tcp) {
+    struct list_link *link = tcp->used.next;
+    while (link != &tcp->used && excess(tcp) > unauthenticated_excess(tcp)) {
         struct tcp_connection *connection = LIST_ITEM(link, struct tcp_connection, use);
         link = link->next;
         if (!connection->is_outgoing || connection->start == connection->end) {
@@ -260,17 +283,12 @@ void tcp_flush(struct tcp_datagrams *tcp) {
         list_remove(&connection->work);
         continue_write(tcp, connection);
     }
-    close_excess(tcp, &tcp->unauthenticated);
-    close_excess(tcp, &tcp->used);
+    close_least_used(tcp);
 }
 
-static bool may_be_sidecar(const struct proactor_endpoint *own, const struct henge_address *peer) {
-    static const uint8_t loopback6[sizeof(peer->bytes)] = {[15] = 1};
-    const bool is_loopback = peer->family == 4
-                                 ? peer->bytes[0] == 127
-                                 : memcmp(peer->bytes, loopback6, sizeof(loopback6)) == 0;
-    return own->networks != NULL && networks_contain(own->networks, peer) &&
-           (is_loopback || memcmp(peer->bytes, own->advertised.bytes, sizeof(peer->bytes)) == 0);
+/* A host outside `networks` keeps its own address, so that its datagrams are rejected. */
+static bool may_forward(const struct proactor_endpoint *own, const struct henge_address *peer) {
+    return own->networks != NULL && networks_contain(own->networks, peer);
 }
 
 static void answer_request(struct tcp_datagrams *tcp, struct tcp_connection *connection) {
@@ -374,6 +392,22 @@ static void continue_read(struct tcp_datagrams *tcp, struct tcp_connection *conn
                 CONNECTION_BYTES - connection->end);
 }
 
+/* A flood must not displace a member that is still being asked for its address. So the datagrams
+ * that were held back are delivered first, with the observed source, and may authenticate it. */
+static void close_unauthenticated(struct tcp_datagrams *tcp) {
+    while (excess(tcp) > 0 && unauthenticated_excess(tcp) > 0) {
+        struct tcp_connection *connection =
+            LIST_ITEM(tcp->unauthenticated.next, struct tcp_connection, use);
+        if (connection->awaits_address && list_is_empty(&connection->work)) {
+            (void)take_datagrams(tcp, connection);
+            list_remove(&connection->work); /* it is reading, so it must not be resumed */
+        }
+        if (connection->is_unauthenticated) {
+            close_connection(tcp, connection);
+        }
+    }
+}
+
 bool tcp_resume(struct tcp_datagrams *tcp) {
     struct list_link now;
     list_take_all(&tcp->stalled, &now);
@@ -382,6 +416,7 @@ bool tcp_resume(struct tcp_datagrams *tcp) {
         list_remove(&connection->work);
         continue_read(tcp, connection);
     }
+    close_unauthenticated(tcp);
     return tcp->is_behind || !list_is_empty(&tcp->stalled);
 }
 
@@ -393,7 +428,8 @@ bool tcp_has_work(const struct tcp_datagrams *tcp) {
 void tcp_trust(struct tcp_datagrams *tcp, const struct buffer *buffer) {
     struct tcp_connection *connection = connection_of(tcp, buffer->connection);
     if (connection->stream == buffer->connection && !connection->is_closing) {
-        move(&tcp->used, &connection->use);
+        unlist(tcp, connection);
+        list_insert_last(&tcp->used, &connection->use);
     }
 }
 
@@ -418,7 +454,7 @@ static void handle_handshake(struct tcp_datagrams *tcp, struct tcp_connection *c
         connection->has_handshake = true;
         connection->awaits_address =
             handshake[VERSION_AT] >= TCP_HANDSHAKE_HAS_ADDRESS &&
-            may_be_sidecar(&tcp->transport->endpoints[connection->endpoint], &connection->peer);
+            may_forward(&tcp->transport->endpoints[connection->endpoint], &connection->peer);
         if (connection->awaits_address) {
             static const uint8_t request = ADDRESS_REQUEST;
             stream_write(tcp->transport, connection->stream, &request, sizeof(request));

@@ -10,16 +10,19 @@
  * A node that uses UDP reads the first two bytes as a frame length, finds it too large, and closes
  * the connection. Both sides log the mismatch.
  *
- * A datagram's source, to which replies go, is the connection's host with `port`. But a sidecar
- * proxy hides that host. So if a connection comes from the receiver's own host, and the version is
- * at least 2, the receiver writes the byte 'a', and holds the datagrams back until this frame:
+ * Replies go to a datagram's source. A proxy or a NAT gateway hides the sender's host, and the
+ * receiver cannot tell whether there is one. So if the version is at least 2, the receiver writes
+ * the byte 'a', and holds the datagrams back until this frame names their source:
  *
  *     [u16 0xffff][u8 family][16 address][u16 port]    the sender's advertised address
  *
- * Releases up to 0.5.0 send version 1 and ignore the version, so they see neither.
+ * Like the source of a UDP packet, that address is not authenticated. Without the frame, the source
+ * is the connection's host with `port`. Releases up to 0.5.0 send version 1 and ignore the version,
+ * so they see neither. 0.6.0 answers every request, but asks only on connections from its own host.
  *
  * A connection carries datagrams in one direction. When the pool is exhausted, the least recently
- * used connection is closed, starting with those that have never delivered an authentic datagram.
+ * used connection is closed. Those that have never delivered an authentic datagram go first, except
+ * for a small share of the pool, which gives new peers the time to answer.
  * As with UDP, a datagram is dropped if no connection is available or its buffer is full.
  *
  * The pool has dedicated transport streams, in addition to streams_max. I/O thread only. */

@@ -121,7 +121,7 @@ enum henge_status endpoint_open_streams(struct transport *transport,
  * stream, until its first bytes have arrived. Best effort. Any thread, before endpoint_attach. */
 void endpoint_defer_accept(struct transport *transport, uint32_t endpoint);
 struct networks;
-/* For datagrams over TCP behind a sidecar proxy: see tcp_datagrams.h. `address` is where peers
+/* For datagrams over TCP through a proxy or gateway: see tcp_datagrams.h. `address` is where peers
  * reach this endpoint. Only a proxy within `networks`, which is borrowed, may forward for other
  * addresses. Any thread, before endpoint_attach. */
 void endpoint_advertise(struct transport *transport, uint32_t endpoint,

@@ -15,8 +15,10 @@ henge_unit_test(test_io TIER quick
         test_socket.c
         test_stream.c
         test_stream_strangers.c
-        test_tcp_datagrams.c
     LINK io)
+
+henge_unit_test(test_tcp_datagrams TIER quick SOURCES test_tcp_datagrams.c transport_world.c LINK io)
+target_link_options(test_tcp_datagrams PRIVATE LINKER:--wrap=accept4)
 
 # The rules of henge/transport.h, for every transport and for an adapter.
 henge_unit_test(test_transport_rules TIER quick SOURCES ${rules} transport_world.c LINK io)

@@ -1,8 +1,28 @@
 /* tests/unit/io/test_tcp_datagrams.c - datagrams over connections: a node that has UDP meets one
  * that has not. What every transport does is in io/check/. */
 #include "base/networks.h"
+#include "io/transport/tcp_handshake.h"
 #include "tests/unit/io/transport_cases.h"
+#include <netinet/in.h>
 #include <string.h>
+#include <unistd.h>
+
+int real_accept4(int listener, struct sockaddr *name, socklen_t *bytes,
+                 int flags) __asm__("__real_accept4");
+int gateway_accept4(int listener, struct sockaddr *name, socklen_t *bytes,
+                    int flags) __asm__("__wrap_accept4");
+
+static bool has_gateway; /* connections seem to come from 192.0.2.1, to which nothing is sent */
+
+int gateway_accept4(int listener, struct sockaddr *name, socklen_t *bytes, int flags) {
+    const int descriptor = real_accept4(listener, name, bytes, flags);
+    if (descriptor >= 0 && has_gateway) {
+        ((struct sockaddr_in *)(void *)name)->sin_addr.s_addr = htonl(0xc0000201);
+    }
+    return descriptor;
+}
+
+enum { RECEIVE_BUFFERS = 4, CONNECTIONS = 8 * RECEIVE_BUFFERS };
 
 /* It reads what comes, and writes as soon as it is connected. */
 struct side {
@@ -26,6 +46,7 @@ static void on_datagram(void *context, struct buffer *buffer) {
     struct side *side = context;
     side->datagrams++;
     side->source = buffer->peer;
+    transport_trust(side->transport, buffer);
     transport_recycle(side->transport, buffer);
 }
 
@@ -80,6 +101,7 @@ static void side_create(struct side *side, enum henge_transport kind) {
                                   .write = on_log}};
     memory_init(&side->memory, NULL);
     settings.log = &side->log;
+    settings.receive_buffers = RECEIVE_BUFFERS;
     cr_assert_eq(transport_create(&settings, &side->memory, &side->transport, NULL, 0), HENGE_OK);
     cr_assert_eq(transport_adopt(side->transport, &sink), HENGE_OK);
     cr_assert_eq(
@@ -153,4 +175,79 @@ Test(tcp_datagrams, a_sidecar_does_not_hide_the_sender, .timeout = CASE_LIMIT_S)
     cr_assert_not(has_advertised_source(NULL, &all));
     cr_assert_not(has_advertised_source(&all, NULL));
     cr_assert_not(has_advertised_source(&all, &others));
+}
+
+Test(tcp_datagrams, a_gateway_does_not_hide_the_sender, .timeout = CASE_LIMIT_S) {
+    struct networks all = {0}, members, with_gateway;
+    cr_assert_null(networks_parse("127.0.0.0/8", &members));
+    cr_assert_null(networks_parse("127.0.0.0/8, 192.0.2.1", &with_gateway));
+    has_gateway = true;
+    cr_assert(has_advertised_source(&all, &all));
+    cr_assert(has_advertised_source(&all, &with_gateway));
+    cr_assert_not(has_advertised_source(&all, &members));
+    cr_assert_not(has_advertised_source(NULL, &all));
+}
+
+/* A receiver whose pool fills up, and a member that answers its request only when told to. */
+
+static struct side receiver;
+static const uint8_t datagram_frame[] = {1, 0, 'x'};
+static const uint8_t address_frame[21] = {0xff, 0xff, 4, 127, 9, 9, 9};
+
+static void receiver_create(void) {
+    static const struct networks all;
+    side_create(&receiver, HENGE_TRANSPORT_TCP);
+    endpoint_advertise(receiver.transport, receiver.endpoint, &receiver.bound, &all);
+}
+
+static void send_all(int descriptor, const uint8_t *bytes, size_t size) {
+    cr_assert_eq(send(descriptor, bytes, size, MSG_NOSIGNAL), (ssize_t)size);
+}
+
+/* Returns a connection on which the server has requested the address. */
+static int connect_until_asked(bool has_datagram) {
+    uint8_t handshake[TCP_HANDSHAKE_BYTES] = TCP_HANDSHAKE(PURPOSE_DATAGRAMS), request;
+    struct sockaddr_in name = {.sin_family = AF_INET, .sin_port = htons(receiver.bound.port)};
+    const int descriptor = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    ssize_t count;
+    memcpy(&name.sin_addr, receiver.bound.bytes, sizeof(name.sin_addr));
+    cr_assert_eq(connect(descriptor, (struct sockaddr *)&name, sizeof(name)), 0);
+    handshake[VERSION_AT] = TCP_HANDSHAKE_HAS_ADDRESS;
+    send_all(descriptor, handshake, sizeof(handshake));
+    send_all(descriptor, datagram_frame, has_datagram ? sizeof(datagram_frame) : 0);
+    while ((count = recv(descriptor, &request, 1, MSG_DONTWAIT)) < 0) {
+        (void)transport_poll(receiver.transport, clock_monotonic_ns(), NS_PER_MS);
+    }
+    cr_assert_eq(count, 1, "the server has closed the connection");
+    return descriptor;
+}
+
+static void answer(int descriptor) {
+    const uint32_t before = receiver.datagrams;
+    send_all(descriptor, address_frame, sizeof(address_frame));
+    while (receiver.datagrams == before) {
+        (void)transport_poll(receiver.transport, clock_monotonic_ns(), NS_PER_MS);
+    }
+    cr_assert_arr_eq(receiver.source.bytes, address_frame + 3, 4);
+}
+
+Test(tcp_datagrams, a_full_pool_waits_for_the_address_of_a_new_member, .timeout = CASE_LIMIT_S) {
+    receiver_create();
+    for (int i = 0; i < 2 * CONNECTIONS; i++) {
+        answer(connect_until_asked(true));
+    }
+    transport_destroy(receiver.transport);
+}
+
+Test(tcp_datagrams, a_flood_does_not_displace_a_member_that_is_being_asked,
+     .timeout = CASE_LIMIT_S) {
+    receiver_create();
+    const int member = connect_until_asked(true);
+    for (int i = 0; i < 2 * CONNECTIONS; i++) {
+        (void)connect_until_asked(false);
+    }
+    cr_assert_eq(receiver.datagrams, 1);
+    send_all(member, datagram_frame, sizeof(datagram_frame));
+    answer(member);
+    transport_destroy(receiver.transport);
 }
