@@ -32,6 +32,7 @@ says 'did you mean' python3 -c 'import henge
 try: henge.Node(bnid="x")
 except henge.Error as error: print(error)'
 says OK python3 "$root/tests/integration/python_binding.py"
+says OK python3 "$root/tests/integration/python_fork.py"
 says OK python3 "$root/tests/integration/python_routing.py"
 says OK python3 "$root/tests/integration/guide_router.py"
 [ ! -x "$HENGE_BIN/henge-http" ] || says OK python3 "$root/tests/integration/python_admin.py"

@@ -2,13 +2,21 @@
 
 A ctypes callback would make henge's threads wait for the GIL and for slow handlers, and the node
 would be suspected. They write to a socket instead (henge/ffi.h), which a Python thread reads.
+
+That thread must not harm a forked child. It pauses between lines during a fork, because the child
+would inherit a handler's locks. Under gevent it is a greenlet, which lives on in the child.
 """
+import _thread
+import contextlib
 import ctypes
+import io
 import logging
 import os
 import signal
 import socket
+import sys
 import threading
+import types
 from ctypes import POINTER, c_size_t, c_uint32, c_void_p
 
 from ._ffi import _henge, _text
@@ -17,6 +25,7 @@ _LEVELS = (logging.ERROR, logging.WARNING, logging.INFO, logging.DEBUG)
 _MESSAGE_BYTES = 1024
 _BUFFER_BYTES = 1 << 20  # the kernel may grant less
 _FLUSH_S = 1.0
+_FORK_WAIT_S = 5.0  # bounded, because a handler may be waiting for the thread that forks
 
 
 class _Sink(ctypes.Structure):
@@ -27,6 +36,60 @@ class _Sink(ctypes.Structure):
 class _RuntimeOptions(ctypes.Structure):
     _fields_ = [("size_bytes", c_size_t), ("allocator", c_void_p), ("log", POINTER(_Sink)),
                 ("thread_hooks", c_void_p), ("clock", c_void_p), ("transport", c_void_p)]
+
+
+class _ForkGuard:
+    """Makes forks wait for `lock`, which a log thread holds while it runs the handlers."""
+
+    def __init__(self) -> None:
+        # gevent does not patch this type. Greenlets share a thread, so none waits for another.
+        self.lock = _thread.RLock()  # type: ignore[attr-defined]
+        # `logging` has registered its hooks earlier, so it takes its own lock after this one.
+        os.register_at_fork(before=self._before, after_in_parent=self._in_parent,
+                            after_in_child=self._in_child)
+
+    def _before(self) -> None:
+        self.lock.acquire(timeout=_FORK_WAIT_S)
+
+    def _release(self) -> bool:
+        """Returns False if the wait for the lock had timed out, or was interrupted."""
+        try:
+            self.lock.release()
+        except RuntimeError:
+            return False
+        return True
+
+    def _in_parent(self) -> None:
+        self._release()
+
+    def _in_child(self) -> None:
+        if self._release():
+            return
+        self.lock = _thread.RLock()  # type: ignore[attr-defined]
+        # A handler may be in the middle of a write. Initializing a stream again replaces its lock,
+        # and drops the bytes that the parent will write.
+        for stream in (sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__):
+            buffer = getattr(stream, "buffer", None)
+            if isinstance(buffer, io.BufferedWriter):
+                with contextlib.suppress(OSError, ValueError):  # it is closed or detached
+                    io.BufferedWriter.__init__(buffer, buffer.raw)
+
+
+_fork_guard = _ForkGuard()
+
+
+def _start_without_signals(thread: threading.Thread) -> None:
+    """Signals belong to the application's threads, and a new thread inherits this one's mask."""
+    if not isinstance(_thread.start_new_thread, types.BuiltinFunctionType):
+        thread.start()  # a greenlet, which shares its mask with all that run meanwhile
+        thread.join(0.001)  # lets gevent complete the start, or a child would print a traceback
+        return
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, ())
+    try:
+        signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
+        thread.start()
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
 
 class Log:
@@ -44,20 +107,24 @@ class Log:
                      ctypes.cast(_henge.henge_log_to_socket, c_void_p))
         self.options = _RuntimeOptions(ctypes.sizeof(_RuntimeOptions), None, ctypes.pointer(sink))
         self._thread = threading.Thread(target=self._forward, name="henge-log", daemon=True)
-        # Signals belong to the application's threads, and a new thread inherits this one's mask.
-        mask = signal.pthread_sigmask(signal.SIG_BLOCK, ())
-        try:
-            signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
-            self._thread.start()
-        finally:
-            signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+        _start_without_signals(self._thread)
 
     def _forward(self) -> None:
-        with self._receiver:
-            while message := self._receiver.recv(_MESSAGE_BYTES):
+        while message := self._receive():
+            with _fork_guard.lock:
                 self._emit(_LEVELS[message[0]], _text(message[1:]))
                 if dropped := _henge.henge_log_take_dropped():
                     self._emit(logging.WARNING, f"{dropped} lines dropped: logging is too slow")
+        if os.getpid() != self._pid:
+            # `threading` has forgotten this greenlet, and would print a traceback if it returned.
+            threading.Event().wait()
+        self._receiver.close()
+
+    def _receive(self) -> bytes:
+        """Returns b"" at the end, and in a child, which must not take its parent's lines."""
+        with contextlib.suppress(OSError):  # a child has closed the socket
+            self._receiver.recv(1, socket.MSG_PEEK)
+        return self._receiver.recv(_MESSAGE_BYTES) if os.getpid() == self._pid else b""
 
     def _emit(self, level: int, line: str) -> None:
         try:
