@@ -197,49 +197,84 @@ void memory_release(struct memory *memory, void *block, size_t bytes, enum henge
     memory->allocator.release(memory->allocator.context, block, bytes, tag);
 }
 
-/* Calls madvise on the whole pages of this size within the range. A failure, for example on locked
- * pages, just leaves the memory as it is. */
-static void advise(void *start, size_t bytes, uintptr_t page, int advice) {
-    const uintptr_t first = ((uintptr_t)start + page - 1) / page * page;
-    const uintptr_t end = ((uintptr_t)start + bytes) / page * page;
-    if (first < end) {
-        (void)madvise((char *)start + (first - (uintptr_t)start), end - first, advice);
+/* Blocks that henge maps itself. */
+
+static bool is_default(const struct memory *memory) {
+    return memory->allocator.release == malloc_release;
+}
+
+static size_t page_bytes(void) {
+    return (size_t)sysconf(_SC_PAGESIZE);
+}
+
+static char *map(struct memory *memory, size_t bytes) {
+    if (must_fail(memory)) {
+        return NULL;
+    }
+    char *start = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    return start != MAP_FAILED ? start : NULL;
+}
+
+/* A smaller block contains no whole page, so nothing of it is ever discarded. */
+static bool is_discardable_mapped(const struct memory *memory, size_t bytes) {
+    return is_default(memory) && bytes >= page_bytes();
+}
+
+void *memory_alloc_discardable(struct memory *memory, size_t bytes, size_t alignment,
+                               enum henge_memory_tag tag) {
+    if (!is_discardable_mapped(memory, bytes)) {
+        return memory_alloc_aligned(memory, bytes, alignment, tag);
+    }
+    void *block = map(memory, bytes);
+    if (block != NULL) {
+        (void)madvise(block, bytes, MADV_NOHUGEPAGE); /* untouched pages must cost nothing */
+        count_held(memory, tag, bytes, 0);
+    }
+    return block;
+}
+
+void memory_release_discardable(struct memory *memory, void *block, size_t bytes,
+                                enum henge_memory_tag tag) {
+    if (block == NULL || !is_discardable_mapped(memory, bytes)) {
+        memory_release(memory, block, bytes, tag);
+        return;
+    }
+    count_held(memory, tag, 0, bytes);
+    (void)munmap(block, bytes);
+}
+
+void memory_discard(const struct memory *memory, void *start, size_t bytes) {
+    const size_t page = page_bytes(), skipped = (0 - (uintptr_t)start) % page;
+    if (bytes < skipped + page) {
+        return;
+    }
+    char *pages = (char *)start + skipped;
+    const size_t size = (bytes - skipped) / page * page;
+    if (is_default(memory)) {
+        (void)madvise(pages, size, MADV_DONTNEED); /* locked pages just stay */
+    } else if (memory->allocator.discard != NULL) {
+        memory->allocator.discard(memory->allocator.context, pages, size);
     }
 }
 
-void memory_discard(void *start, size_t bytes) {
-    advise(start, bytes, (uintptr_t)sysconf(_SC_PAGESIZE), MADV_DONTNEED);
+static bool is_huge_mapped(const struct memory *memory, size_t bytes) {
+    return is_default(memory) && bytes >= HUGE_PAGE_BYTES - HUGE_PAGE_BYTES / 8;
 }
 
-void memory_prefer_huge_pages(const struct memory *memory, void *block, size_t bytes) {
-    if (memory->allocator.alloc == malloc_alloc) {
-        advise(block, bytes, HUGE_PAGE_BYTES, MADV_HUGEPAGE);
-    }
-}
-
-static bool is_mapped(const struct memory *memory, size_t bytes) {
-    return memory->allocator.alloc == malloc_alloc &&
-           bytes >= HUGE_PAGE_BYTES - HUGE_PAGE_BYTES / 8;
-}
-
-static size_t mapped_bytes(size_t bytes) {
-    const size_t page = (size_t)sysconf(_SC_PAGESIZE);
+static size_t huge_bytes(size_t bytes) {
+    const size_t page = page_bytes();
     return bytes < HUGE_PAGE_BYTES ? HUGE_PAGE_BYTES : (bytes + page - 1) / page * page;
 }
 
 /* It maps the block, because malloc would fragment its heap with so large an alignment. */
 void *memory_alloc_huge(struct memory *memory, size_t bytes, size_t alignment,
                         enum henge_memory_tag tag) {
-    if (!is_mapped(memory, bytes)) {
+    if (!is_huge_mapped(memory, bytes)) {
         return memory_alloc_aligned(memory, bytes, alignment, tag);
     }
-    if (must_fail(memory)) {
-        return NULL;
-    }
-    const size_t size = mapped_bytes(bytes);
-    char *start = mmap(NULL, size + HUGE_PAGE_BYTES, PROT_READ | PROT_WRITE,
-                       MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    if (start == MAP_FAILED) {
+    const size_t size = huge_bytes(bytes);
+    char *start = map(memory, size + HUGE_PAGE_BYTES);
+    if (start == NULL) {
         return NULL;
     }
     const size_t before = (0 - (uintptr_t)start) % HUGE_PAGE_BYTES;
@@ -247,17 +282,17 @@ void *memory_alloc_huge(struct memory *memory, size_t bytes, size_t alignment,
         (void)munmap(start, before);
     }
     (void)munmap(start + before + size, HUGE_PAGE_BYTES - before);
-    memory_prefer_huge_pages(memory, start + before, size);
+    (void)madvise(start + before, size, MADV_HUGEPAGE);
     count_held(memory, tag, size, 0);
     return start + before;
 }
 
 void memory_release_huge(struct memory *memory, void *block, size_t bytes,
                          enum henge_memory_tag tag) {
-    if (block == NULL || !is_mapped(memory, bytes)) {
+    if (block == NULL || !is_huge_mapped(memory, bytes)) {
         memory_release(memory, block, bytes, tag);
         return;
     }
-    count_held(memory, tag, 0, mapped_bytes(bytes));
-    (void)munmap(block, mapped_bytes(bytes));
+    count_held(memory, tag, 0, huge_bytes(bytes));
+    (void)munmap(block, huge_bytes(bytes));
 }

@@ -2,7 +2,10 @@
  *
  * A runtime has one struct memory, which any thread may use. Callers pass a block's size and tag
  * both to allocate and to release it, so the accounting needs no block headers. A request for 0
- * bytes allocates one byte. */
+ * bytes allocates one byte.
+ *
+ * madvise is called only on mappings that this module has created. Any other memory belongs to the
+ * application, which may have registered it for DMA, and which may have replaced malloc. */
 #ifndef BASE_MEMORY_H
 #define BASE_MEMORY_H
 
@@ -48,14 +51,18 @@ bool memory_grow_array(struct memory *memory, void *array, uint32_t *capacity, u
 uint32_t slots_capacity(uint32_t before, uint32_t slot, uint32_t max, uint32_t expected);
 /* `bytes` is the size that was requested. A NULL block is ignored. */
 void memory_release(struct memory *memory, void *block, size_t bytes, enum henge_memory_tag tag);
-/* Returns the whole pages within this part of a block to the kernel. The block stays allocated, and
- * the bytes are undefined until they are written again. */
-void memory_discard(void *start, size_t bytes);
-/* Requests huge pages for a block that will be filled and then read at random. Call it before the
- * first write. Has no effect with the application's own allocator. */
-void memory_prefer_huge_pages(const struct memory *memory, void *block, size_t bytes);
 /* Allocates count * size zeroed bytes. Also returns NULL if the product overflows. */
 void *memory_alloc_array(struct memory *memory, size_t count, size_t size,
                          enum henge_memory_tag tag);
+
+/* Allocates a block that is sized for bursts, and whose idle parts may be discarded. The alignment
+ * is at most a page. */
+void *memory_alloc_discardable(struct memory *memory, size_t bytes, size_t alignment,
+                               enum henge_memory_tag tag);
+void memory_release_discardable(struct memory *memory, void *block, size_t bytes,
+                                enum henge_memory_tag tag);
+/* Gives up the whole pages within this part of a discardable block, if the allocator allows it. The
+ * block stays allocated, and the bytes are undefined until they are written again. */
+void memory_discard(const struct memory *memory, void *start, size_t bytes);
 
 #endif

@@ -1,5 +1,5 @@
-/* base/memory_huge.h - allocates tables that are read at random, and so need huge pages from their
- * first byte on. Any thread. */
+/* base/memory_huge.h - allocates blocks that need huge pages from their first byte on, such as
+ * tables that are read at random. Any thread. */
 #ifndef BASE_MEMORY_HUGE_H
 #define BASE_MEMORY_HUGE_H
 

@@ -7,9 +7,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
 #include <sys/types.h>
 
 enum { CONTROL_NAME_BYTES = 64, FREE_KEPT_MS = 1000 };
+enum { ALLOCATOR_FIRST_BYTES = offsetof(struct henge_allocator, discard) };
 
 static unsigned arena_of(const void *context) {
     return (unsigned)(uintptr_t)context;
@@ -39,6 +42,12 @@ static void arena_release(void *context, void *block, size_t bytes, enum henge_m
     dallocx(block, MALLOCX_TCACHE_NONE);
 }
 
+/* The arena maps its own pages, and shares them with no other. */
+static void arena_discard(void *context, void *start, size_t bytes) {
+    (void)context;
+    (void)madvise(start, bytes, MADV_DONTNEED);
+}
+
 static bool decay_set(unsigned arena, const char *what, ssize_t ms) {
     char name[CONTROL_NAME_BYTES];
     snprintf(name, sizeof(name), "arena.%u.%s_decay_ms", arena, what);
@@ -55,7 +64,11 @@ static void purger_start(void) {
     (void)mallctl("background_thread", NULL, NULL, &is_wanted, sizeof(is_wanted));
 }
 
-enum henge_status henge_jemalloc_create(struct henge_allocator *allocator_out) {
+enum henge_status henge_jemalloc_create_sized(struct henge_allocator *allocator_out,
+                                              size_t size_bytes) {
+    if (size_bytes < ALLOCATOR_FIRST_BYTES) {
+        return HENGE_INVALID;
+    }
     unsigned arena = 0;
     size_t arena_bytes = sizeof(arena);
     if (mallctl("arenas.create", &arena, &arena_bytes, NULL, 0) != 0) {
@@ -67,19 +80,28 @@ enum henge_status henge_jemalloc_create(struct henge_allocator *allocator_out) {
         return HENGE_SYSTEM;
     }
     purger_start();
-    *allocator_out = (struct henge_allocator){.size_bytes = sizeof(struct henge_allocator),
-                                              .context = (void *)(uintptr_t)arena,
-                                              .alloc = arena_alloc,
-                                              .resize = arena_resize,
-                                              .release = arena_release};
+    const struct henge_allocator own = {.size_bytes =
+                                            size_bytes < sizeof(own) ? size_bytes : sizeof(own),
+                                        .context = (void *)(uintptr_t)arena,
+                                        .alloc = arena_alloc,
+                                        .resize = arena_resize,
+                                        .release = arena_release,
+                                        .discard = arena_discard};
+    memset(allocator_out, 0, size_bytes);
+    memcpy(allocator_out, &own, own.size_bytes);
     return HENGE_OK;
+}
+
+enum henge_status(henge_jemalloc_create)(struct henge_allocator *allocator_out) {
+    return henge_jemalloc_create_sized(allocator_out, ALLOCATOR_FIRST_BYTES);
 }
 
 void henge_jemalloc_destroy(struct henge_allocator *allocator) {
     char name[CONTROL_NAME_BYTES];
     snprintf(name, sizeof(name), "arena.%u.destroy", arena_of(allocator->context));
     mallctl(name, NULL, NULL, NULL, 0);
-    *allocator = (struct henge_allocator){0};
+    memset(allocator, 0,
+           allocator->size_bytes < sizeof(*allocator) ? ALLOCATOR_FIRST_BYTES : sizeof(*allocator));
 }
 
 static int read_size(unsigned arena, const char *what, size_t *value_out) {

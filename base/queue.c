@@ -36,7 +36,7 @@ struct queue *queue_create(struct memory *memory, uint32_t capacity, uint32_t el
     /* ck computes slot offsets in 32 bits */
     ASSERT(element_bytes > 0 && element_bytes <= UINT32_MAX / capacity);
     size_t bytes = sizeof(struct queue) + (size_t)capacity * element_bytes;
-    struct queue *queue = memory_alloc_aligned(memory, bytes, LINE_BYTES, HENGE_MEMORY_CORE);
+    struct queue *queue = memory_alloc_discardable(memory, bytes, LINE_BYTES, HENGE_MEMORY_CORE);
     if (queue == NULL) {
         return NULL;
     }
@@ -50,7 +50,7 @@ struct queue *queue_create(struct memory *memory, uint32_t capacity, uint32_t el
 
 void queue_destroy(struct queue *queue) {
     if (queue != NULL) {
-        memory_release(queue->memory, queue, queue->allocated_bytes, HENGE_MEMORY_CORE);
+        memory_release_discardable(queue->memory, queue, queue->allocated_bytes, HENGE_MEMORY_CORE);
     }
 }
 
@@ -153,7 +153,7 @@ SANITIZER_BLIND void queue_trim(struct queue *queue) {
     const uint32_t tail = queue->ring.p_tail;
     const uint64_t used_bytes = (uint64_t)(tail - queue->trimmed_tail) * queue->element_bytes;
     if (used_bytes >= TRIM_BYTES_MIN && ck_ring_size(&queue->ring) == 0) {
-        memory_discard(queue->slots, queue->allocated_bytes - sizeof(*queue));
+        memory_discard(queue->memory, queue->slots, queue->allocated_bytes - sizeof(*queue));
         queue->trimmed_tail = tail;
     }
 }

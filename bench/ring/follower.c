@@ -135,8 +135,11 @@ static void counted_release(void *context, void *block, size_t bytes, enum henge
 }
 
 static double held_memory(void) {
-    const struct henge_allocator allocator = {sizeof(allocator), &router.runtime->memory.allocator,
-                                              counted_alloc, counted_resize, counted_release};
+    const struct henge_allocator allocator = {.size_bytes = sizeof(allocator),
+                                              .context = &router.runtime->memory.allocator,
+                                              .alloc = counted_alloc,
+                                              .resize = counted_resize,
+                                              .release = counted_release};
     struct henge_follower *counted;
     ASSERT(henge_follower_create(writer.path, &allocator, &counted) == HENGE_OK);
     const enum henge_status status = henge_follower_refresh(counted, 0, NULL, 0);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 enum { SECTION_LOOKUPS = 8 };
 
@@ -275,11 +276,10 @@ static uint64_t *table_create(size_t count, unsigned *shift_out) {
     const unsigned shift = (unsigned)__builtin_clzll(count - 1);
     const size_t words = (size_t)1 << (64 - shift);
     struct random random = random_of_seed(2);
-    struct memory memory;
-    memory_init(&memory, NULL);
-    uint64_t *table = malloc(words * sizeof(*table));
-    if (table != NULL) {
-        memory_prefer_huge_pages(&memory, table, words * sizeof(*table)); /* as a ring does */
+    const size_t huge_page = 2 << 20, bytes = words * sizeof(uint64_t); /* a power of two */
+    uint64_t *table = bytes < huge_page ? malloc(bytes) : aligned_alloc(huge_page, bytes);
+    if (table != NULL && bytes >= huge_page) {
+        (void)madvise(table, bytes, MADV_HUGEPAGE); /* as a ring does */
     }
     for (size_t i = 0; table != NULL && i < words; i++) {
         table[i] = random_below(&random, 1 << 16);

@@ -105,7 +105,7 @@ class runtime {
   public:
     explicit runtime(runtime_options options) : given(std::move(options)) {
         log = {sizeof(log), this, given.log_level, write};
-        memory = {sizeof(memory), given.allocator, allocate, resize, release};
+        memory = {sizeof(memory), given.allocator, allocate, resize, release, nullptr};
         all.size_bytes = sizeof(all);
         all.log = given.log ? &log : nullptr;
         all.allocator = given.allocator != nullptr ? &memory : nullptr;

@@ -82,7 +82,11 @@ enum henge_memory_tag {
 };
 
 /* A custom allocator. It must be thread-safe: it is called from henge threads and from application
- * threads that call henge, for example to create or destroy an object. */
+ * threads that call henge, for example to create or destroy an object.
+ *
+ * henge reads and writes these blocks, and passes some to the kernel for I/O. It never discards,
+ * remaps or protects their pages, and does not call madvise on them. They may therefore come from
+ * memory that is registered with io_uring or a device. The same holds for blocks from malloc. */
 struct henge_allocator {
     size_t size_bytes;
     void *context;
@@ -93,6 +97,11 @@ struct henge_allocator {
                     size_t alignment, enum henge_memory_tag tag);
     /* `bytes` is the size that was requested for the block. */
     void (*release)(void *context, void *block, size_t bytes, enum henge_memory_tag tag);
+    /* May be NULL. Reports whole pages of an allocated block whose contents are no longer needed,
+     * such as the buffers that a burst of traffic has used. They must stay readable and writable.
+     * To reduce resident memory, call madvise(start, bytes, MADV_DONTNEED), but never on
+     * registered memory, because the registration would keep the old pages. */
+    void (*discard)(void *context, void *start, size_t bytes);
 };
 
 enum henge_log_level { HENGE_LOG_ERROR = 0, HENGE_LOG_WARN, HENGE_LOG_INFO, HENGE_LOG_DEBUG };

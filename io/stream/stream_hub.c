@@ -31,8 +31,9 @@ static bool allocate_parts(struct stream_hub *hub) {
     struct memory *memory = hub->memory;
     hub->streams = memory_alloc_array(memory, settings->streams_max, sizeof(struct hub_stream),
                                       HENGE_MEMORY_NET);
-    hub->area = memory_alloc(memory, (size_t)settings->streams_max * 2 * STREAM_BUFFER_BYTES,
-                             HENGE_MEMORY_NET);
+    hub->area =
+        memory_alloc_discardable(memory, (size_t)settings->streams_max * 2 * STREAM_BUFFER_BYTES,
+                                 _Alignof(max_align_t), HENGE_MEMORY_NET);
     hub->in_use =
         memory_alloc_array(memory, settings->endpoints_max, sizeof(uint32_t), HENGE_MEMORY_NET);
     hub->by_slot = memory_alloc_array(memory, slots_count(hub), sizeof(uint32_t), HENGE_MEMORY_NET);
@@ -70,8 +71,9 @@ void stream_hub_destroy(struct stream_hub *hub) {
     buffer_pool_deinit(&hub->pool, memory);
     memory_release(memory, hub->in_use, settings.endpoints_max * sizeof(uint32_t),
                    HENGE_MEMORY_NET);
-    memory_release(memory, hub->area, (size_t)settings.streams_max * 2 * STREAM_BUFFER_BYTES,
-                   HENGE_MEMORY_NET);
+    memory_release_discardable(memory, hub->area,
+                               (size_t)settings.streams_max * 2 * STREAM_BUFFER_BYTES,
+                               HENGE_MEMORY_NET);
     memory_release(memory, hub->streams, settings.streams_max * sizeof(struct hub_stream),
                    HENGE_MEMORY_NET);
     memory_release(memory, hub, sizeof(*hub), HENGE_MEMORY_NET);
@@ -365,7 +367,8 @@ static void trim(struct stream_hub *hub, uint64_t now_ns) {
         hub->area_until_ns = now_ns + BUFFERS_TRIM_NS;
     } else if (hub->area_until_ns != 0 && now_ns >= hub->area_until_ns) {
         hub->area_until_ns = 0;
-        memory_discard(hub->area, (size_t)hub->settings.streams_max * 2 * STREAM_BUFFER_BYTES);
+        memory_discard(hub->memory, hub->area,
+                       (size_t)hub->settings.streams_max * 2 * STREAM_BUFFER_BYTES);
     }
 }
 

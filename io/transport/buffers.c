@@ -13,14 +13,16 @@ bool buffer_pool_init(struct buffer_pool *pool, struct memory *memory, uint32_t 
                       uint32_t headroom) {
     uint32_t stride = headroom + PACKET_BYTES_MAX;
     stride = (stride + CACHE_LINE_BYTES - 1) / CACHE_LINE_BYTES * CACHE_LINE_BYTES;
-    *pool = (struct buffer_pool){.count = count,
+    *pool = (struct buffer_pool){.memory = memory,
+                                 .count = count,
                                  .baseline_count = count,
                                  .free_count = count,
                                  .stride = stride,
                                  .headroom = headroom};
-    pool->buffers = memory_alloc(memory, count * sizeof(struct buffer), HENGE_MEMORY_NET);
-    pool->area = memory_alloc_aligned(memory, (size_t)count * stride, AREA_ALIGNMENT_BYTES,
-                                      HENGE_MEMORY_NET);
+    pool->buffers = memory_alloc_discardable(memory, count * sizeof(struct buffer),
+                                             _Alignof(max_align_t), HENGE_MEMORY_NET);
+    pool->area = memory_alloc_discardable(memory, (size_t)count * stride, AREA_ALIGNMENT_BYTES,
+                                          HENGE_MEMORY_NET);
     if (pool->buffers == NULL || pool->area == NULL) {
         buffer_pool_deinit(pool, memory);
         return false;
@@ -29,8 +31,10 @@ bool buffer_pool_init(struct buffer_pool *pool, struct memory *memory, uint32_t 
 }
 
 void buffer_pool_deinit(struct buffer_pool *pool, struct memory *memory) {
-    memory_release(memory, pool->buffers, pool->count * sizeof(struct buffer), HENGE_MEMORY_NET);
-    memory_release(memory, pool->area, (size_t)pool->count * pool->stride, HENGE_MEMORY_NET);
+    memory_release_discardable(memory, pool->buffers, pool->count * sizeof(struct buffer),
+                               HENGE_MEMORY_NET);
+    memory_release_discardable(memory, pool->area, (size_t)pool->count * pool->stride,
+                               HENGE_MEMORY_NET);
     *pool = (struct buffer_pool){0};
 }
 
@@ -96,8 +100,9 @@ static void spares_forget(struct buffer_pool *pool) {
     pool->spares_count = 0;
     pool->baseline_count = pool->count;
     pool->used_count = kept;
-    memory_discard(pool->area + (size_t)kept * pool->stride, (size_t)gone * pool->stride);
-    memory_discard(&pool->buffers[kept], gone * sizeof(struct buffer));
+    memory_discard(pool->memory, pool->area + (size_t)kept * pool->stride,
+                   (size_t)gone * pool->stride);
+    memory_discard(pool->memory, &pool->buffers[kept], gone * sizeof(struct buffer));
 }
 
 /* Keeps twice the recent peak, since the next burst may be larger. */

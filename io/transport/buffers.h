@@ -88,6 +88,7 @@ struct buffer_pool {
     uint32_t count;
     uint32_t stride;
     uint32_t headroom;
+    const struct memory *memory;
 };
 
 /* Reserves `headroom` bytes before each packet, for io_uring's recvmsg header. */

@@ -48,3 +48,26 @@ Test(jemalloc, blocks_are_aligned_and_keep_their_contents_when_resized) {
     cr_assert_eq(memory.held_bytes[HENGE_MEMORY_NET], 0);
     henge_jemalloc_destroy(&allocator);
 }
+
+Test(jemalloc, discards_idle_pages) {
+    enum { BYTES = 1 << 20 };
+    struct henge_allocator allocator;
+    struct memory memory;
+    cr_assert_eq(henge_jemalloc_create(&allocator), HENGE_OK);
+    memory_init(&memory, &allocator);
+    char *block = memory_alloc_discardable(&memory, BYTES, 64, HENGE_MEMORY_NET);
+    memset(block, 1, BYTES);
+    memory_discard(&memory, block, BYTES);
+    cr_assert_eq(block[BYTES / 2], 0);
+    henge_jemalloc_destroy(&allocator);
+}
+
+Test(jemalloc, stays_within_the_struct_of_an_older_application) {
+    struct henge_allocator allocator;
+    memset(&allocator, 0xff, sizeof(allocator));
+    const struct henge_allocator before = allocator;
+    cr_assert_eq((henge_jemalloc_create)(&allocator), HENGE_OK);
+    cr_assert_eq(allocator.size_bytes, offsetof(struct henge_allocator, discard));
+    henge_jemalloc_destroy(&allocator);
+    cr_assert(allocator.discard == before.discard);
+}

@@ -2,11 +2,13 @@
  * allocator. */
 #include "base/memory.h"
 #include "base/memory_huge.h"
+#include "base/shared_bytes.h"
 #include <criterion/criterion.h>
 #include <sys/mman.h>
 #include <string.h>
 #include <stdlib.h>
 #include <stdio.h>
+#include <unistd.h>
 
 static uint64_t held(struct memory *memory, enum henge_memory_tag tag) {
     return atomic_load(&memory->held_bytes[tag]);
@@ -155,22 +157,81 @@ static size_t huge_mappings(void) {
     return count;
 }
 
-Test(memory, asks_for_huge_pages_only_in_large_blocks_of_malloc) {
-    enum { BYTES = 8 << 20 };
-    struct memory memory, foreign;
-    memory_init(&memory, NULL);
-    memory_init(&foreign, &(struct henge_allocator){.size_bytes = sizeof(struct henge_allocator)});
+enum { BLOCK_BYTES = 8 << 20 };
+
+/* An application's allocator that has a single block. */
+static struct arena {
+    _Alignas(1 << 16) char bytes[2 * BLOCK_BYTES];
+    char *discarded;
+    size_t discarded_bytes;
+} arena;
+
+static void *arena_alloc(void *context, size_t bytes, size_t alignment, enum henge_memory_tag tag) {
+    (void)alignment;
+    (void)tag;
+    cr_assert_leq(bytes, sizeof(arena.bytes));
+    return ((struct arena *)context)->bytes;
+}
+
+static void arena_release(void *context, void *block, size_t bytes, enum henge_memory_tag tag) {
+    (void)bytes;
+    (void)tag;
+    cr_assert_eq(block, ((struct arena *)context)->bytes);
+}
+
+static void arena_discard(void *context, void *start, size_t bytes) {
+    ((struct arena *)context)->discarded = start;
+    ((struct arena *)context)->discarded_bytes = bytes;
+}
+
+static const struct henge_allocator arena_allocator = {.size_bytes = sizeof(arena_allocator),
+                                                       .context = &arena,
+                                                       .alloc = arena_alloc,
+                                                       .release = arena_release};
+
+/* Discards all but the first and the last byte of a block. Returns how many bytes were lost. */
+static size_t discard_with(const struct henge_allocator *allocator) {
+    struct memory memory;
+    size_t lost = 0;
+    memory_init(&memory, allocator);
+    char *block = memory_alloc_discardable(&memory, BLOCK_BYTES, 64, HENGE_MEMORY_NET);
+    cr_assert(block != NULL && held(&memory, HENGE_MEMORY_NET) == BLOCK_BYTES);
+    memset(block, 1, BLOCK_BYTES);
+    memory_discard(&memory, block + 1, BLOCK_BYTES - 2);
+    for (size_t i = 0; i < BLOCK_BYTES; i++) {
+        lost += block[i] != 1;
+    }
+    memory_release_discardable(&memory, block, BLOCK_BYTES, HENGE_MEMORY_NET);
+    cr_assert_eq(held(&memory, HENGE_MEMORY_NET), 0);
+    return lost;
+}
+
+Test(memory, leaves_the_pages_of_an_allocator_to_that_allocator) {
+    const size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    struct henge_allocator allocator = arena_allocator;
+    cr_assert_eq(discard_with(NULL), BLOCK_BYTES - 2 * page);
+    cr_assert_eq(discard_with(&allocator), 0);
+    allocator.discard = arena_discard;
+    allocator.size_bytes = offsetof(struct henge_allocator, discard);
+    cr_assert(discard_with(&allocator) == 0 && arena.discarded == NULL, "an older application");
+    allocator.size_bytes = sizeof(allocator);
+    cr_assert_eq(discard_with(&allocator), 0);
+    cr_assert_eq(arena.discarded, arena.bytes + page);
+    cr_assert_eq(arena.discarded_bytes, BLOCK_BYTES - 2 * page);
+}
+
+Test(memory, leaves_no_huge_pages_in_the_memory_of_the_application) {
+    const struct henge_allocator *allocators[] = {&arena_allocator, NULL, NULL};
     const size_t before = huge_mappings();
-    char *block = memory_alloc_aligned(&memory, BYTES, BYTES, HENGE_MEMORY_RING);
-    cr_assert_not_null(block);
-    memory_prefer_huge_pages(&foreign, block, BYTES);
-    memory_prefer_huge_pages(&memory, block + 1, BYTES / 4);
-    cr_assert_eq(huge_mappings(), before);
-    memory_prefer_huge_pages(&memory, block, BYTES);
-    const size_t after = huge_mappings();
-    (void)madvise(block, BYTES, MADV_HUGEPAGE); /* a kernel may have none */
-    cr_assert_eq(huge_mappings(), after);
-    memory_release(&memory, block, BYTES, HENGE_MEMORY_RING);
+    for (size_t i = 0; i < 3; i++) { /* glibc takes the second large block from its heap */
+        struct memory memory;
+        memory_init(&memory, allocators[i]);
+        struct shared_bytes *shared = shared_bytes_create(&memory, BLOCK_BYTES, HENGE_MEMORY_NET);
+        cr_assert_not_null(shared);
+        shared->bytes[BLOCK_BYTES - 1] = 1;
+        shared_bytes_release(&memory, shared, HENGE_MEMORY_NET);
+        cr_assert(held(&memory, HENGE_MEMORY_NET) == 0 && huge_mappings() == before);
+    }
 }
 
 Test(memory, starts_a_large_table_at_a_huge_page) {

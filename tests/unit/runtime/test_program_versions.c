@@ -172,6 +172,7 @@ static void use_options(size_t more, bool is_size_said) {
     hooks->stop = count_thread;
     options->size_bytes = is_size_said ? OPTIONS_BYTES + more : 0;
     struct henge_allocator *allocator = struct_room(ALLOCATOR_BYTES + more);
+    memset(allocator, 0, smaller(ALLOCATOR_BYTES + more, sizeof(*allocator)));
     allocator->size_bytes = is_size_said ? ALLOCATOR_BYTES + more : 0;
     allocator->alloc = block_take;
     allocator->resize = block_resize;
@@ -237,8 +238,10 @@ static int remove_path(const char *path, const struct stat *info, int type, stru
 
 /* The thread completes a join whose seed appears late, and then fails to save the peers. */
 Test(program_versions, the_maintenance_thread_runs_neither_hooks_nor_callbacks) {
-    const struct henge_allocator allocator = {sizeof(allocator), NULL, hooked_take, block_resize,
-                                              hooked_release};
+    const struct henge_allocator allocator = {.size_bytes = sizeof(allocator),
+                                              .alloc = hooked_take,
+                                              .resize = block_resize,
+                                              .release = hooked_release};
     const struct henge_log log = {sizeof(log), NULL, HENGE_LOG_INFO, hooked_write};
     const struct henge_thread_hooks hooks = {sizeof(hooks), NULL, hook, NULL};
     const struct henge_runtime_options options = {.size_bytes = sizeof(options),
