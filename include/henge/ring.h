@@ -142,7 +142,10 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_fence(const struct henge_r
  * HENGE_OK if they match and HENGE_STALE if they differ, without indicating which ring is newer.
  *
  * In both cases, *owner_out is set to the first owner of the hash in this ring, or HENGE_NO_SLOT.
- * Serve the request if that is the local slot, and redirect the sender otherwise.
+ * Do not redirect the sender there: a member that is down keeps its place until the ring changes,
+ * so the request would bounce to a dead member. Serve the request if henge_view_locate
+ * (henge/routing.h) chooses the local member, and otherwise redirect the sender to the member that
+ * it chooses. Redirect only once, because members can disagree about who is up.
  *
  * This is not a lock, a lease or a fencing token, and it does not provide mutual exclusion.
  * HENGE_OK means only that the sender and the receiver have the same ring. During a partition, or
