@@ -199,7 +199,7 @@ void memory_release(struct memory *memory, void *block, size_t bytes, enum henge
 
 /* Blocks that henge maps itself. */
 
-static bool is_default(const struct memory *memory) {
+bool memory_is_default(const struct memory *memory) {
     return memory->allocator.release == malloc_release;
 }
 
@@ -217,7 +217,7 @@ static char *map(struct memory *memory, size_t bytes) {
 
 /* A smaller block contains no whole page, so nothing of it is ever discarded. */
 static bool is_discardable_mapped(const struct memory *memory, size_t bytes) {
-    return is_default(memory) && bytes >= page_bytes();
+    return memory_is_default(memory) && bytes >= page_bytes();
 }
 
 void *memory_alloc_discardable(struct memory *memory, size_t bytes, size_t alignment,
@@ -250,7 +250,7 @@ void memory_discard(const struct memory *memory, void *start, size_t bytes) {
     }
     char *pages = (char *)start + skipped;
     const size_t size = (bytes - skipped) / page * page;
-    if (is_default(memory)) {
+    if (memory_is_default(memory)) {
         (void)madvise(pages, size, MADV_DONTNEED); /* locked pages just stay */
     } else if (memory->allocator.discard != NULL) {
         memory->allocator.discard(memory->allocator.context, pages, size);
@@ -258,7 +258,7 @@ void memory_discard(const struct memory *memory, void *start, size_t bytes) {
 }
 
 static bool is_huge_mapped(const struct memory *memory, size_t bytes) {
-    return is_default(memory) && bytes >= HUGE_PAGE_BYTES - HUGE_PAGE_BYTES / 8;
+    return memory_is_default(memory) && bytes >= HUGE_PAGE_BYTES - HUGE_PAGE_BYTES / 8;
 }
 
 static size_t huge_bytes(size_t bytes) {

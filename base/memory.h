@@ -23,6 +23,8 @@ struct memory {
 
 /* A NULL allocator selects malloc. */
 void memory_init(struct memory *memory, const struct henge_allocator *allocator);
+/* Returns false if the application has supplied an allocator. */
+bool memory_is_default(const struct memory *memory);
 /* For tests: the next `allocations` calls that allocate or resize succeed, and the one after them
  * fails. */
 void memory_fail_after(struct memory *memory, int64_t allocations);

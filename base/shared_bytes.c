@@ -19,22 +19,27 @@ static size_t size_of(const struct shared_bytes *shared) {
 struct shared_bytes *shared_bytes_create(struct memory *memory, size_t capacity,
                                          enum henge_memory_tag tag) {
     const size_t size = size_for(capacity);
-    struct shared_bytes *shared =
-        capacity >= HUGE_PAGES_BYTES_MIN
-            ? memory_alloc_huge(memory, size, _Alignof(struct shared_bytes), tag)
-            : memory_alloc(memory, size, tag);
+    struct shared_bytes *shared = NULL;
+    if (capacity >= HUGE_PAGES_BYTES_MIN && memory_is_default(memory)) {
+        shared = memory_alloc_huge(memory, size, _Alignof(struct shared_bytes), tag);
+    }
+    const bool is_mapped = shared != NULL;
+    if (!is_mapped) { /* malloc may have free memory even when the kernel refuses more */
+        shared = memory_alloc(memory, size, tag);
+    }
     if (shared == NULL) {
         return NULL;
     }
     atomic_init(&shared->holders, 1);
     shared->tag = tag;
+    shared->is_mapped = is_mapped;
     shared->capacity = capacity;
     shared->allocator = memory->allocator;
     return shared;
 }
 
 static void destroy(struct shared_bytes *shared) {
-    if (shared->capacity < HUGE_PAGES_BYTES_MIN) {
+    if (!shared->is_mapped) {
         shared->allocator.release(shared->allocator.context, shared, size_of(shared), shared->tag);
         return;
     }

@@ -14,6 +14,7 @@ struct shared_bytes {
     enum henge_memory_tag tag;
     size_t capacity;
     struct henge_allocator allocator;
+    bool is_mapped; /* it comes from memory_alloc_huge */
     _Alignas(max_align_t) uint8_t bytes[];
 };
 
