@@ -134,8 +134,8 @@ static void miss_work(struct cluster *cluster) {
     act_reconnect(cluster);
 }
 
-/* Either side may gain members, both new ones and those that were down. The closest calls are nearly
- * even splits in which the smaller side gains them. */
+/* Either side may gain members, both new ones and those that were down. The closest calls are
+ * nearly even splits in which the smaller side gains them. */
 static void split(struct cluster *cluster) {
     struct random *random = &cluster->random;
     const uint64_t begun_ns = cluster->fleet.now_ns;
