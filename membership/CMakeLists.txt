@@ -25,6 +25,7 @@ henge_room(membership
         protocol/lifecycle/name_conflict.c protocol/lifecycle/partition_healing.c
         protocol/lifecycle/place.c
         protocol/lifecycle/resumption.c protocol/lifecycle/seed_locator.c protocol/lifecycle/seeds.c
+        protocol/lifecycle/succession.c
         protocol/liveness/challenge.c
         protocol/liveness/flap_damping.c
         protocol/liveness/load_shedding.c protocol/liveness/member_check.c

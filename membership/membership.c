@@ -156,6 +156,10 @@ void membership_paused(struct membership *membership, uint64_t gap_ns, uint64_t 
         restart_name(membership);
         membership->name_conflict.pause_ns = now_ns;
         owners_paused(membership->owners);
+        /* A stall that is tolerated cannot have led to this node's death. */
+        if (now_ns - from_ns >= membership->state.settings.tolerance_ns) {
+            succession_suspend(&membership->name_conflict.succession, &membership->state);
+        }
     }
 }
 
@@ -215,6 +219,7 @@ void membership_join(struct membership *membership, const struct henge_address *
         }
         restart_name(membership);
         owners_rejoined(membership->owners);
+        succession_suspend(&membership->name_conflict.succession, state);
         membership->name_conflict.is_returning = true;
         /* No refutation could have reached this node while it was out of the cluster. */
         suspicions_thaw(&state->suspicions, left_ns, now_ns);
@@ -376,6 +381,10 @@ enum henge_status membership_install_ring(struct membership *membership, uint64_
 
 const struct installed_ring *membership_installed_ring(const struct membership *membership) {
     return membership->ring_spread.ring;
+}
+
+bool membership_was_replaced(const struct membership *membership) {
+    return membership->name_conflict.was_replaced;
 }
 
 bool membership_is_self_reachable(const struct membership *membership) {

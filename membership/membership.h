@@ -88,6 +88,9 @@ void membership_prefetch(const struct membership *membership, const struct detec
  * ring (flap_damping.h). */
 bool membership_is_self_reachable(const struct membership *membership);
 
+/* True if this node has lost its name because the cluster had replaced it (succession.h). */
+bool membership_was_replaced(const struct membership *membership);
+
 /* Counts how often this node has learned that it may have missed writes, because another member
  * declared it dead while it was not with a strict majority (absence.h). Independent of the
  * ring state. */

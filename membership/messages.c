@@ -221,6 +221,10 @@ static void receive_join_reply(struct membership *membership, struct incoming_me
     if (!join_reply_get(&membership->join, state, incoming, &reply)) {
         return;
     }
+    if (reply.held_kind == HELD_OTHER_BOOT) {
+        succession_note_predecessor(&membership->name_conflict.succession, state, reply.held,
+                                    &reply.held_address);
+    }
     const bool is_name_conflict = join_is_held_elsewhere(state, &reply);
     if (is_name_conflict) {
         name_conflict_ask(&membership->name_conflict, state, &reply.held_address,

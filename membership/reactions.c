@@ -175,6 +175,10 @@ struct merge_result membership_apply_to_self(struct membership *membership,
     if (finding.is_evicted) {
         return accept_eviction(membership, update);
     }
+    if (update->liveness.generation < membership->name_conflict.first_generation) {
+        succession_note_predecessor(&membership->name_conflict.succession, state, update->liveness,
+                                    fields != NULL ? &fields->address : NULL);
+    }
     if (finding.is_name_conflict) {
         name_conflict_ask(&membership->name_conflict, state, &fields->address,
                           update->liveness.generation);

@@ -181,6 +181,9 @@ static void receive_resume(struct membership *membership, const struct record_fi
         !node_state_is_active(state)) {
         return;
     }
+    const struct liveness predecessor = {former->generation, 0, .status = HENGE_ALIVE};
+    succession_note_predecessor(&membership->name_conflict.succession, state, predecessor,
+                                &former->address);
     own_record_resume(membership, former);
     const struct update own = merge_update_of(state, 0, true);
     /* If allocation failed, the record is still provisional, and sending it would start a loop. */

@@ -120,6 +120,8 @@ static void step_names(struct membership *membership) {
     struct name_conflict *conflict = &membership->name_conflict;
     conflict->is_settled = conflict->is_settled || membership->join.state == JOIN_DONE;
     conflict->is_returning = conflict->is_returning && membership->join.state == JOIN_IN_PROGRESS;
+    succession_step(&conflict->succession, state, owners_side_history(membership->owners),
+                    owners_head_count(membership->owners));
     const struct conflict_outcome outcome = name_conflict_step(conflict, state);
     settle_name(membership, &outcome, NULL);
     const struct wire_claim claim = name_conflict_claim(conflict, state);
@@ -203,6 +205,8 @@ uint64_t membership_deadline(const struct membership *membership) {
         leave_deadline(&membership->leave),
         membership->eviction_notice.send_ns,
         name_conflict_deadline(&membership->name_conflict),
+        succession_deadline(&membership->name_conflict.succession, &membership->state,
+                            owners_side_history(membership->owners)),
         membership->identity_queries.next_ns,
         gossip_deadline(&membership->gossip),
         comparison_deadline(&membership->comparison),

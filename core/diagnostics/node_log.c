@@ -145,6 +145,14 @@ static void log_dispute(struct node_log *log, const struct gossip_node *node, ui
 
 static void log_name_taken(const struct node_log *log, const struct gossip_node *node) {
     char address[HENGE_ADDRESS_TEXT_BYTES];
+    if (membership_was_replaced(node->membership)) {
+        log_write(log->log, HENGE_LOG_ERROR,
+                  "%s: name conflict: another process at %s has replaced this one while it was "
+                  "away, so this node has withdrawn and its data is out of date; do not restart it "
+                  "under this name",
+                  log->config->name, henge_address_format(&node->name_taken_at, address));
+        return;
+    }
     log_write(log->log, HENGE_LOG_ERROR,
               "%s: name conflict: another process at %s has this name, so this node is no longer "
               "in the cluster; restart it with a unique name",

@@ -68,6 +68,16 @@ static bool name_conflict_holds(const struct henge_node *node, uint64_t now_ns) 
 static void name_conflict_describe(const struct henge_node *node,
                                    struct henge_condition_state *out) {
     char address[HENGE_ADDRESS_TEXT_BYTES];
+    if (membership_was_replaced(node->gossip->membership)) {
+        CONDITION_CAUSE(out,
+                        "while this node was away, the cluster replaced it with the process at %s, "
+                        "which keeps the name %s",
+                        henge_address_format(&node->gossip->name_taken_at, address),
+                        node->config.name);
+        CONDITION_REMEDY(out, "stop this node for good; to use its machine again, start it with a "
+                              "new name and an empty data_dir");
+        return;
+    }
     CONDITION_CAUSE(out, "another process at %s uses the name %s, so this node has withdrawn",
                     henge_address_format(&node->gossip->name_taken_at, address), node->config.name);
     CONDITION_REMEDY(out, "restart this node with a unique name");
@@ -83,7 +93,9 @@ static void name_contested_describe(const struct henge_node *node,
                                     struct henge_condition_state *out) {
     CONDITION_CAUSE(out, "another process has claimed the name %s within the last five minutes",
                     node->config.name);
-    CONDITION_REMEDY(out, "give a unique name to the process that exited with a name conflict");
+    CONDITION_REMEDY(
+        out,
+        "give a unique name to the process that exited with a name conflict, or keep it stopped if this node has replaced it");
 }
 
 /* An application that embeds henge need not have a control socket. */

@@ -194,10 +194,16 @@ bool wire_offer_get(struct bytes_reader *reader, struct wire_offer *offer_out);
 
 /* A process's claim to its name (name_conflict.h), in the two messages below.
  *
- *     u8   bit 0: it has been a member of a cluster; bit 1: it has given up the name
- *     u64  seniority: its first generation, or the wall clock in ms after a pause or a leave
- *     16   boot id */
-enum { CLAIM_IS_SETTLED = 1, CLAIM_HAS_YIELDED = 2 };
+ *     u8   bit 0: it has been a member of a cluster; bit 1: it has given up the name;
+ *          bit 2: it is a successor (succession.h)
+ *     u64  seniority: its first generation, or the wall clock in ms after a pause or a leave.
+ *          With bit 2: CLAIM_TERMS_END_MS minus its term
+ *     16   boot id
+ *
+ * Releases up to 0.6.0 ignore bit 2, and yield to the lower seniority. A successor's is below any
+ * date on which they can have started, and falls as the term rises, so they order claims alike. */
+enum { CLAIM_IS_SETTLED = 1, CLAIM_HAS_YIELDED = 2, CLAIM_IS_SUCCESSOR = 4 };
+#define CLAIM_TERMS_END_MS UINT64_C(3500000000000) /* in 2080 */
 
 struct wire_claim {
     uint8_t flags;

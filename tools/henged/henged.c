@@ -86,8 +86,8 @@ static int loop(struct own_node *own, int signal_fd) {
         if (admin->has_name_conflict) {
             admin_log(
                 HENGE_LOG_ERROR,
-                "name conflict: another live process is named %s; exiting. Restart henged with a "
-                "different --name",
+                "name conflict: another live process is named %s; exiting. Unless it has replaced "
+                "this one, restart henged with a different --name",
                 henge_node_name(own->node));
             return admin->options->conflict_exit_code;
         }

@@ -21,9 +21,14 @@ static void stop_asking(struct name_conflict *conflict) {
     conflict->query = (struct identity_query){.next_ns = TIME_NEVER};
 }
 
-void name_conflict_init(struct name_conflict *conflict, uint64_t seniority) {
-    *conflict = (struct name_conflict){.seniority = seniority};
+void name_conflict_init(struct name_conflict *conflict, uint64_t generation) {
+    *conflict = (struct name_conflict){.seniority = generation, .first_generation = generation};
     stop_asking(conflict);
+}
+
+/* Converts a term to a seniority, and back. */
+static uint64_t mirrored(uint64_t ms) {
+    return CLAIM_TERMS_END_MS - min_of(ms, CLAIM_TERMS_END_MS);
 }
 
 struct wire_claim name_conflict_claim(const struct name_conflict *conflict,
@@ -31,6 +36,10 @@ struct wire_claim name_conflict_claim(const struct name_conflict *conflict,
     struct wire_claim claim = {.seniority = conflict->seniority};
     if (conflict->is_settled) {
         claim.flags |= CLAIM_IS_SETTLED;
+    }
+    if (conflict->succession.term != 0) {
+        claim.flags |= CLAIM_IS_SUCCESSOR;
+        claim.seniority = mirrored(conflict->succession.term);
     }
     if (state->has_yielded) {
         claim.flags |= CLAIM_HAS_YIELDED;
@@ -43,12 +52,16 @@ struct wire_claim name_conflict_claim(const struct name_conflict *conflict,
 static bool is_stronger(const struct name_conflict *conflict, const struct node_state *state,
                         const struct wire_claim *other, const struct henge_address *address) {
     const struct record *own = member_own(state)->record;
-    bool other_settled = (other->flags & CLAIM_IS_SETTLED) != 0;
-    if (other_settled != conflict->is_settled) {
-        return other_settled;
+    const struct wire_claim claim = name_conflict_claim(conflict, state);
+    const unsigned differences = claim.flags ^ other->flags;
+    if ((differences & CLAIM_IS_SETTLED) != 0) {
+        return (other->flags & CLAIM_IS_SETTLED) != 0;
     }
-    if (other->seniority != conflict->seniority) {
-        return other->seniority < conflict->seniority;
+    if ((differences & CLAIM_IS_SUCCESSOR) != 0) {
+        return (other->flags & CLAIM_IS_SUCCESSOR) != 0;
+    }
+    if (other->seniority != claim.seniority) {
+        return other->seniority < claim.seniority;
     }
     int order = memcmp(other->boot_id, record_boot_id(own), RECORD_BOOT_BYTES);
     if (order == 0) {
@@ -74,6 +87,7 @@ void name_conflict_ask(struct name_conflict *conflict, struct node_state *state,
         }
         return;
     }
+    succession_contested(&conflict->succession, state);
     conflict->reported_generation = reported_generation;
     conflict->may_yield = may_yield(conflict, state);
     conflict->query = identity_query_start(state, state->name_hash, address);
@@ -186,7 +200,10 @@ struct conflict_outcome name_conflict_answered(struct name_conflict *conflict,
     bool is_live = (answer->reply.claim.flags & CLAIM_HAS_YIELDED) == 0 &&
                    answer->update.liveness.status != HENGE_LEFT;
     if (is_live && is_stronger(conflict, state, &answer->reply.claim, answer->address)) {
+        const struct wire_claim *winner = &answer->reply.claim;
         stop_asking(conflict);
+        conflict->was_replaced = conflict->may_yield && (winner->flags & CLAIM_IS_SUCCESSOR) != 0 &&
+                                 mirrored(winner->seniority) > conflict->first_generation;
         return (struct conflict_outcome){conflict->may_yield ? CONFLICT_LOST : CONFLICT_DISPUTED,
                                          generation};
     }

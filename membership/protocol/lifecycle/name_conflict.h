@@ -10,9 +10,11 @@
  * owner. Otherwise, or on timeout, it raises its generation above the reported one. A timeout means
  * that this node has changed its address, or that the report was about its own earlier generation.
  *
- * A process that has been a member of a cluster has a stronger claim than one that has not. Ties
- * are broken by the longer membership (since the start, or the last pause or leave), then the lower
- * boot ID, then the lower address. The newcomer therefore yields.
+ * A process that has been a member of a cluster has a stronger claim than one that has not. Next
+ * comes a successor, which the cluster has accepted in place of an earlier process (succession.h),
+ * and of two successors the later one. Ties are broken by the longer membership (since the start,
+ * or the last pause or leave), then the lower boot ID, then the lower address. So a duplicate
+ * yields to the member that it duplicates, and a replaced process to its replacement.
  *
  * The two processes cannot both yield. Claims are totally ordered, and a process yields only to a
  * reply to its own fresh query. A claim only grows stronger until its process yields. A pause
@@ -27,10 +29,14 @@
 #define MEMBERSHIP_PROTOCOL_LIFECYCLE_NAME_CONFLICT_H
 
 #include "membership/protocol/exchange/identity_query.h"
+#include "membership/protocol/lifecycle/succession.h"
 
 struct name_conflict {
     /* When this process took the name: at startup, or after a pause or a leave. */
     uint64_t seniority;
+    uint64_t first_generation; /* of this process */
+    struct succession succession;
+    bool was_replaced;           /* it has yielded to a successor that came after it */
     bool is_settled;             /* it has been a member of a cluster */
     struct identity_query query; /* to the current rival */
     /* The generation to exceed unless the rival has the stronger claim. */
@@ -52,7 +58,7 @@ struct conflict_outcome {
     uint64_t generation; /* of the other process */
 };
 
-void name_conflict_init(struct name_conflict *conflict, uint64_t seniority);
+void name_conflict_init(struct name_conflict *conflict, uint64_t generation);
 struct wire_claim name_conflict_claim(const struct name_conflict *conflict,
                                       const struct node_state *state);
 /* Queries another process that uses this node's name at this address. */

@@ -14,7 +14,7 @@ enum {
     PER_MESSAGE = 10,
     GENERATION = 1000,
     BYTES_PER_MEMBER = 14,
-    BYTES_ALONE = 7731
+    BYTES_ALONE = 7899
 };
 
 static struct scale {
