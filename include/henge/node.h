@@ -16,8 +16,8 @@
  * return HENGE_STOPPED after henge_node_destroy or henge_runtime_stop, and in a forked child.
  *
  * Name conflicts. Member names are unique within a cluster. If two live processes use the same
- * name, exactly one of them keeps it, and the other node stops communicating permanently. The newer one
- * yields, unless a majority has accepted it as the other's replacement. The node that yields
+ * name, exactly one of them keeps it, and the other node stops communicating permanently. The newer
+ * one yields, unless a majority has accepted it as the other's replacement. The node that yields
  * receives HENGE_NAME_CONFLICT with its own name and the winner's address, and all of its mutating
  * calls return HENGE_CONFLICT. To recover, destroy it and create a node with a different name. */
 #ifndef HENGE_NODE_H
