@@ -79,6 +79,22 @@ static void member_describe(const struct henge_admin *admin, const struct henge_
     henge_reader_end(admin->reader);
 }
 
+/* Recognizes henge_node_prepare_restart. Without a removal delay, the member's keys move anyway. */
+static bool is_planned_stop(const struct henge_admin *admin, const struct henge_event *event) {
+    const struct henge_view *view;
+    struct henge_member member;
+    if (event->type != HENGE_MEMBER_FAILED || admin->options->config.ring_removal_delay_ms == 0) {
+        return false;
+    }
+    henge_reader_begin(admin->reader, &view);
+    const bool is_planned =
+        henge_members_find(view, event->name, &member) == HENGE_OK &&
+        member.generation == event->generation && !henge_member_is_serving(&member) &&
+        henge_ring_name(henge_view_ring(view, HENGE_RING_CURRENT), member.slot) != NULL;
+    henge_reader_end(admin->reader);
+    return is_planned;
+}
+
 /* ---- former members ---- */
 
 /* Adds a member that is gone, and removes one that is back. Returns what was known about the
@@ -197,6 +213,7 @@ static void event_handle(struct henge_admin *admin, const struct henge_event *ev
     name_conflict_check(admin, event);
     member_describe(admin, event, &member);
     const struct event_details details = {.is_self = is_self,
+                                          .is_planned_stop = is_planned_stop(admin, event),
                                           .zone = member.zone,
                                           .reason = member.reason,
                                           .since = former_update(admin, event, &member, &before)};

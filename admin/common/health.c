@@ -81,6 +81,18 @@ static void members_count(json_t *document, json_t *zones, const json_t *reply) 
     }
 }
 
+static json_t *draining_names(const json_t *reply) {
+    json_t *names = json_array();
+    size_t index;
+    const json_t *member;
+    json_array_foreach(json_object_get(reply, "members"), index, member) {
+        if (is_present(member) && strcmp(json_text(member, "ring_state", ""), "draining") == 0) {
+            json_append_text(names, json_text(member, "name", "?"));
+        }
+    }
+    return names;
+}
+
 /* ---- the ring ---- */
 
 static const char *const replica_keys[] = {"replicas", "replica_balance", "replica_fullest",
@@ -293,6 +305,7 @@ json_t *health_document(const json_t *info, const json_t *members, const json_t 
     json_put(document, "ring", summary);
     json_put(document, "topology", json_incref(json_object_get(info, "topology")));
     json_put(document, "transfers", transfers_summary(info));
+    json_put(document, "draining", draining_names(members));
     json_put(document, "zones", zones);
     versions_put(document, info, members);
     json_put(document, "conditions", conditions);

@@ -121,6 +121,11 @@ static void member_message(const struct henge_event *event, const struct event_d
     const struct verb *verb = &verbs[event->type];
     if (event->type == HENGE_MEMBER_JOINED) {
         joined_message(event, details, where, text_out, bytes);
+    } else if (details->is_planned_stop) {
+        snprintf(
+            text_out, bytes,
+            "member %s has stopped, and keeps its keys; it had stopped serving first, as for a restart%s",
+            event->name, where);
     } else if (kind_of(event) == KIND_RESTART) {
         snprintf(text_out, bytes, "member %s restarted%s", event->name, where);
     } else if (kind_of(event) > KIND_RESTART) {
@@ -207,7 +212,8 @@ void event_log_add(struct event_log *log, const struct henge_event *event,
     if (details->reason[0] != '\0') {
         json_put_text(fields, "reason", details->reason);
     }
-    admin_log_fields(kinds[index].level, message, fields);
+    admin_log_fields(details->is_planned_stop ? HENGE_LOG_INFO : kinds[index].level, message,
+                     fields);
     json_decref(fields);
 }
 

@@ -25,8 +25,9 @@ enum {
 /* What is known about the member besides the event. */
 struct event_details {
     bool is_self;
-    const char *zone;   /* "" = none */
-    const char *reason; /* "" = unknown, or not needed */
+    bool is_planned_stop; /* a dead member had stopped serving first, and keeps its keys */
+    const char *zone;     /* "" = none */
+    const char *reason;   /* "" = unknown, or not needed */
     const struct former_member
         *since; /* for a member that is back: since when it was gone; or NULL */
 };

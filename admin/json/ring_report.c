@@ -206,3 +206,19 @@ void ring_report_key(json_t *document, const struct henge_view *view,
     json_put_u64(document, "installed_version", henge_view_installed_version(view));
     json_put(document, "roles", roles);
 }
+
+void ring_report_kept_keys(json_t *former, const struct henge_view *view, uint32_t delay_ms) {
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    size_t index;
+    json_t *member;
+    if (henge_view_epoch(view) != 0 || delay_ms == 0) {
+        return;
+    }
+    json_array_foreach(former, index, member) {
+        if (strcmp(json_text(member, "status", ""), "DEAD") == 0 &&
+            henge_ring_slot_of(ring, json_text(member, "name", "")) != HENGE_NO_SLOT) {
+            json_put_u64(member, "keeps_keys_until_ms",
+                         (uint64_t)json_number(member, "since_ms", 0) + delay_ms);
+        }
+    }
+}

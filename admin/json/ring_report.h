@@ -28,4 +28,8 @@ json_t *ring_report_member(const struct henge_view *view, const struct henge_con
 void ring_report_key(json_t *document, const struct henge_view *view,
                      const struct henge_config *config, uint64_t hash, size_t count);
 
+/* Adds "keeps_keys_until_ms" to the dead members in `former` that are still in the ring. A removal
+ * can be later than that, but never earlier. */
+void ring_report_kept_keys(json_t *former, const struct henge_view *view, uint32_t delay_ms);
+
 #endif

@@ -254,6 +254,8 @@ static json_t *read_members(struct henge_admin *admin, const struct henge_view *
     } else {
         json_put(document, "former",
                  former_members_report(&admin->former, admin->node, view, time_now_ms()));
+        ring_report_kept_keys(json_object_get(document, "former"), view,
+                              admin->options->config.ring_removal_delay_ms);
     }
     return document;
 }

@@ -56,12 +56,16 @@ struct worker {
     unsigned maintenance_pause_ms;
 };
 
-/* Operators find here who made a member leave. */
+/* Operators find here who made a member leave. A health check reports every few seconds, and the
+ * node logs its changes. */
 static void job_log(const json_t *request, const json_t *reply) {
     char *text = json_dumps(request, JSON_COMPACT);
     bool is_done = json_flag(reply, "ok");
-    admin_log(is_done ? HENGE_LOG_INFO : HENGE_LOG_WARN, "control call %s: %s",
-              text != NULL ? text : json_text(request, "verb", ""),
+    const bool is_routine = strcmp(json_text(request, "verb", ""), "report-check") == 0;
+    admin_log(!is_done     ? HENGE_LOG_WARN
+              : is_routine ? HENGE_LOG_DEBUG
+                           : HENGE_LOG_INFO,
+              "control call %s: %s", text != NULL ? text : json_text(request, "verb", ""),
               is_done ? "done" : json_text(reply, "error", "no reply"));
     free(text);
 }

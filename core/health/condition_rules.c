@@ -8,6 +8,7 @@
 #include "core/health/condition_paths.h"
 #include "core/health/condition_epochs.h"
 #include "core/health/condition_readers.h"
+#include "core/health/condition_stops.h"
 #include "core/health/condition_transfers.h"
 #include "core/health/condition_view_file.h"
 #include "core/node/rings/view_topology.h"
@@ -28,7 +29,8 @@ enum {
     UNBALANCED_HOLD_MS = 10000, /* zones are uneven while a cluster starts */
     READER_HOLD_MS = 2000,      /* lets readers catch up after the whole process was paused */
     /* A single failover also makes a repair and some operations fail. */
-    BEHIND_HOLD_MS = 5000, /* longer than the catch-up after a routine restart */
+    BEHIND_HOLD_MS = 5000,   /* longer than the catch-up after a routine restart */
+    DRAINED_HOLD_MS = 15000, /* most members are stopped sooner after their drain */
     UNSAVED_HOLD_MS = 5000,
     REPAIR_HOLD_MS = 60000,
     BACKLOG_HOLD_MS = 60000,
@@ -367,6 +369,9 @@ static void members_down_describe(const struct henge_node *node,
     struct name_list names = {0};
     const char *reason = "";
     const struct missing_member *down;
+    if (planned_stops_describe(node, out)) {
+        return;
+    }
     for (uint32_t index = 0; (down = down_members_next(node, &index)) != NULL;) {
         if (!down_member_is_expired(node, down)) {
             name_list_add(&names, down->name);

@@ -48,6 +48,11 @@ class OkToStopTest(DaemonTest):
         self.assertEqual((done.returncode, "n2: not serving" in done.stdout), (3, True), done)
         self.safe("n2")
 
+        self.daemons["n2"].kill()
+        self.until("n2 is dead", lambda: self.request("n1", verb="members")["former"])
+        dead, = self.request("n1", verb="members")["former"]
+        self.assertEqual(dead["keeps_keys_until_ms"] - dead["since_ms"], 600000)
+
     def test_exit_codes_and_output(self):
         self.start("watcher", "--weight", "0")
         for number in range(6):

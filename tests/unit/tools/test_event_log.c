@@ -64,6 +64,14 @@ Test(event_log, each_event_is_a_line_with_name_address_and_reason) {
     expect_line("warn  member n2 was evicted by an operator on n3 (127.0.0.1:7, zone a)\n");
 }
 
+Test(event_log, a_planned_stop_is_not_logged_as_a_death) {
+    log_begin(false);
+    const struct henge_event event = event_of(HENGE_MEMBER_FAILED, "n1");
+    const struct event_details details = {.is_planned_stop = true, .zone = "", .reason = "silent"};
+    event_log_add(&event_log, &event, &details, 0);
+    expect_line("info  member n1 has stopped, and keeps its keys");
+}
+
 Test(event_log, a_member_that_is_back_is_logged_with_its_absence) {
     log_begin(false);
     const struct former_member before = {.status = "DEAD", .since_ms = 100000 - 12300};

@@ -94,6 +94,40 @@ Test(health, a_joining_member_raises_no_warning) {
     expect_everywhere(NULL, "");
 }
 
+Test(health, a_planned_stop_gets_no_advice_to_evict) {
+    start_cluster();
+    cr_assert_eq(henge_node_prepare_restart(hosts[1].node, HOSTS_WAIT_MS), HENGE_OK);
+    stores_stop(1);
+    stores_run(40000);
+    const struct henge_condition_state *down = condition_of(hosts[0].node, "members_down");
+    cr_assert_not_null(down);
+    cr_expect(strstr(down->cause, "h1 has stopped") != NULL, "%s", down->cause);
+    cr_expect(strstr(down->remedy, "evict") == NULL, "%s", down->remedy);
+    stores_stop(2);
+    stores_run(40000);
+    down = condition_of(hosts[0].node, "members_down");
+    cr_expect(strstr(down->cause, "dead") != NULL, "h2 has crashed: %s", down->cause);
+}
+
+Test(health, a_drained_member_that_returns_is_reported_until_it_is_activated) {
+    start_cluster();
+    cr_assert_eq(henge_node_set_ring_state(hosts[3].node, HENGE_RING_DRAINING), HENGE_OK);
+    cr_assert_eq(henge_node_keep_ring_settings(hosts[3].node), HENGE_OK);
+    stores_settle();
+    stores_run(20000);
+    cr_expect_null(condition_of(hosts[3].node, "drained"), "it still owns keys");
+    cr_assert_eq(henge_node_leave(hosts[3].node, HOSTS_WAIT_MS), HENGE_OK);
+    stores_stop(3);
+    stores_run(5000);
+    stores_start(3, 0);
+    stores_run(20000);
+    cr_assert_not_null(condition_of(hosts[3].node, "drained"));
+    cr_expect(strstr(condition_of(hosts[3].node, "drained")->remedy, "henge activate") != NULL);
+    cr_assert_eq(henge_node_set_ring_state(hosts[3].node, HENGE_RING_ACTIVE), HENGE_OK);
+    stores_settle();
+    cr_expect_null(condition_of(hosts[3].node, "drained"));
+}
+
 Test(marker, released_and_longest_markers_are_read) {
     const struct marker longest = {UINT32_MAX, UINT32_MAX, UINT32_MAX, UINT32_MAX,
                                    true,       8,          100,        UINT32_MAX};

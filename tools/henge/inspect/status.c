@@ -63,6 +63,22 @@ static void majority_print(const json_t *self, FILE *out) {
             json_flag(self, "has_majority") ? "yes" : "no", absences, absences == 1 ? "" : "s");
 }
 
+/* A draining member is unready, and stays so across restarts. */
+static void draining_print(const json_t *names, FILE *out) {
+    const size_t count = json_array_size(names);
+    if (count == 0) {
+        return;
+    }
+    label_print("draining", out);
+    for (size_t i = 0; i < count && i < NAMES_SHOWN; i++) {
+        fprintf(out, "%s%s", i > 0 ? ", " : "", json_string_value(json_array_get(names, i)));
+    }
+    if (count > NAMES_SHOWN) {
+        fprintf(out, " and %zu more", count - NAMES_SHOWN);
+    }
+    fputs("; unready until 'henge activate' is run there\n", out);
+}
+
 static void transfers_print(const json_t *transfers, FILE *out) {
     const int64_t incomplete = json_number(transfers, "members_incomplete", 0);
     if (!json_is_object(transfers)) {
@@ -216,6 +232,7 @@ void show_status(const json_t *document, FILE *out) {
     show_summary(document, out);
     replicas_print(json_object_get(document, "ring"), out);
     majority_print(json_object_get(document, "self"), out);
+    draining_print(json_object_get(document, "draining"), out);
     transfers_print(json_object_get(document, "transfers"), out);
     (void)show_topology_summary(json_object_get(document, "topology"), out);
     versions_print(document, out);

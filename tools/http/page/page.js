@@ -189,6 +189,12 @@ function ageText(sinceMs) {
   return `${Math.floor(seconds / length)} ${unit} ago`;
 }
 
+function keptText(untilMs) {
+  if (untilMs === undefined) return '';
+  return untilMs > Date.now() ? `. It keeps its keys until at least ${timeOf(untilMs).textContent}.`
+    : '. It keeps its keys until it returns or can be removed safely.';
+}
+
 // Dead members come first, because they are the ones that need attention.
 function formerDraw(former) {
   const rows = [...former].sort((a, b) => (b.status === 'DEAD') - (a.status === 'DEAD') || b.since_ms - a.since_ms);
@@ -198,7 +204,7 @@ function formerDraw(former) {
     row.append(element('td', member.name), element('td', member.status, member.status === 'DEAD' ? 'bad' : ''),
       element('td', member.zone, 'wide'), element('td', member.address, 'wide'),
       element('td', `${new Date(member.since_ms).toLocaleString()} (${ageText(member.since_ms)})`),
-      element('td', member.reason || 'unknown'));
+      element('td', (member.reason || 'unknown') + keptText(member.keeps_keys_until_ms)));
     return row;
   }));
   $('former-more').textContent = rows.length > FORMER_SHOWN
