@@ -7,7 +7,12 @@
 #     kubectl apply -f packaging/container/kubernetes-managed.yaml
 #     kubectl exec henge-0 -- henge topology show
 #
-# A pod that restarts keeps its ranges, so there is no preStop drain. Drain a pod before scaling down.
+# A pod that restarts keeps its ranges, so there is no preStop drain. Drain a pod before scaling down,
+# and then delete its volume claim, or a new pod with that volume stays unready until `henge activate`.
+#
+# Pods get their node's zone from Kubernetes 1.35 on, and refuse to start without one. For a cluster without zones,
+# add --from-literal=USE_ZONES=no to henge-settings, and keep it. Two copies of a key can then be on one machine,
+# because spreading the pods over machines is only a preference.
 #
 # The label keeps installations apart when pod addresses are reused, so do not copy it to another one.
 # A running cluster must adopt a label in steps: see docs/daemon.md.
@@ -74,6 +79,18 @@ spec:
         - name: henged
           image: henge
           imagePullPolicy: IfNotPresent
+          command: # a zone that appeared or vanished by itself would move keys
+            - sh
+            - -c
+            - |
+              case ${USE_ZONES:-yes}/$HENGE_ZONE in
+                yes/?*) ;;
+                no/*) unset HENGE_ZONE ;;
+                yes/) echo "this pod has no zone: label its node, or set USE_ZONES=no in henge-settings" >&2; exit 2 ;;
+                *) echo "USE_ZONES must be yes or no" >&2; exit 2 ;;
+              esac
+              exec /entrypoint "$@"
+            - sh
           args: [--join, "henge:7946", --http, "0.0.0.0:7980"]
           envFrom: [{configMapRef: {name: henge-settings, optional: true}}]
           env:
@@ -84,7 +101,8 @@ spec:
             - {name: HENGE_TOPOLOGY_REUSE_NAMES, value: "yes"}
             - name: HENGE_ZONE # Kubernetes 1.35 copies this label from the node
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
-          readinessProbe: {httpGet: {path: /readyz, port: 7980}, periodSeconds: 2}
+          # A partitioned pod must use up the disruption budget.
+          readinessProbe: {httpGet: {path: "/readyz?include=no_majority", port: 7980}, periodSeconds: 2}
           livenessProbe: {httpGet: {path: /healthz, port: 7980}, timeoutSeconds: 3}
           resources: {requests: {cpu: 20m, memory: 48Mi}, limits: {memory: 128Mi}}
           securityContext:

@@ -8,13 +8,22 @@
 #     kubectl exec henge-0 -- henge wait --alive 6 --serving
 #
 # The label keeps installations apart when pod addresses are reused, so do not copy it to another one.
-# "Kubernetes" in docs/daemon.md explains how to add your server to the pod.
+# kubernetes-sidecar.yaml adds a server to the pod. Its health check runs as henged's user (runAsUser: 7946), and
+# calls `henge report-check --ttl 15` far more often than that.
+#
+# Pods get their node's zone from Kubernetes 1.35 on, and refuse to start without one. For a cluster without zones,
+# add --from-literal=USE_ZONES=no to henge-settings, and keep it. Two copies of a key can then be on one machine,
+# because spreading the pods over machines is only a preference.
+#
+# A rolling update waits for each new pod, but not for a pod that was already down. So before you start one, run:
+#
+#     kubectl exec henge-0 -- henge topology ok-to-stop --wait 60 henge-5
 #
 # To scale down, drain the last pod first. Otherwise it would not leave, and would be reported as down.
 #
 #     1. On henge-5, run `henge drain`, and wait until your engine has handed off its data.
 #     2. kubectl scale statefulset henge --replicas=5
-#     3. kubectl delete pvc data-henge-5, because a new pod with that volume would still be draining.
+#     3. kubectl delete pvc data-henge-5, or a new pod with that volume stays unready until `henge activate`.
 apiVersion: v1
 kind: Service
 metadata: {name: henge}
@@ -66,15 +75,27 @@ spec:
         - name: henged
           image: henge
           imagePullPolicy: IfNotPresent
+          command: # a zone that appeared or vanished by itself would move keys
+            - sh
+            - -c
+            - |
+              case ${USE_ZONES:-yes}/$HENGE_ZONE in
+                yes/?*) ;;
+                no/*) unset HENGE_ZONE ;;
+                yes/) echo "this pod has no zone: label its node, or set USE_ZONES=no in henge-settings" >&2; exit 2 ;;
+                *) echo "USE_ZONES must be yes or no" >&2; exit 2 ;;
+              esac
+              exec /entrypoint "$@"
+            - sh
           args: [--join, "henge:7946", --http, "0.0.0.0:7980", --ring-policy, storage]
           envFrom: [{configMapRef: {name: henge-settings, optional: true}}]
           env:
             # Not the machine's name, because a pod that restarts in another zone moves keys.
-            # Kubernetes 1.35 copies this label from the node. Without it, the zone is empty.
+            # Kubernetes 1.35 copies this label from the node.
             - name: HENGE_ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
-          readinessProbe:
-            httpGet: {path: "/readyz?include=not_serving", port: 7980}
+          readinessProbe: # a partitioned pod must use up the disruption budget
+            httpGet: {path: "/readyz?include=not_serving,no_majority", port: 7980}
             periodSeconds: 2
           livenessProbe:
             httpGet: {path: /healthz, port: 7980}

@@ -19,7 +19,7 @@ from harness.skipping import require_programs  # noqa: E402
 from harness.waiting import until  # noqa: E402
 from harness.web import get  # noqa: E402
 from engines import Buildah, Replay, output  # noqa: E402
-from manifests import compose_up, kubernetes_apply  # noqa: E402
+from manifests import compose_up, kubernetes_apply, kubernetes_pods  # noqa: E402
 from project import Container, Project  # noqa: E402
 
 DAEMON, DEPLOY = ROOT / "packaging/container", ROOT / "examples/kv/deploy"
@@ -160,6 +160,31 @@ def kubernetes_storage(project, path):
     until(lambda: (names := owners()) != [f"henge-{i}" for i in (0, 1, 2, 3, 5)] and names)
 
 
+def kubernetes_sidecar(project, path):
+    """A pod is ready only while its server answers."""
+    create_key(project, "henge")
+    pod = kubernetes_apply(project, path)["henge-0"]
+    probe = pod.spec["readinessProbe"]
+    pod.running["server"].terminate()
+    until(lambda: get(pod.host, 7980, probe["httpGet"]["path"])[0] != 503 and "still ready")
+    pod.start_other("server")
+    pod.await_handler(probe)
+
+
+def kubernetes_zones(project, path, name):
+    """A pod has a zone unless the operator has said no, and is unready without a majority."""
+    create_key(project, name)
+    *_, missing, mistyped, unwanted = kubernetes_pods(project, path)
+    assert "no_majority" in unwanted.spec["readinessProbe"]["httpGet"]["path"]
+    missing.environment["HENGE_ZONE"] = ""
+    fails(missing, 2, "set USE_ZONES=no")
+    mistyped.environment["USE_ZONES"] = "false"
+    fails(mistyped, 2, "must be yes or no")
+    unwanted.environment["USE_ZONES"] = "no"
+    unwanted.start().await_success("henge", "info")
+    assert json.loads(unwanted.execute("henge", "info", "--json").stdout)["zone"] == ""
+
+
 SCENARIOS = [
     (daemon,),
     *((scenario, image) for image in ("kv", "rocks")
@@ -169,6 +194,10 @@ SCENARIOS = [
     (compose, DEPLOY / "compose.yaml", "kv", 3),
     (kubernetes, DAEMON / "kubernetes.yaml", "henge", 5),
     (kubernetes_storage, DAEMON / "kubernetes-storage.yaml"),
+    (kubernetes_sidecar, DAEMON / "kubernetes-sidecar.yaml"),
+    *((kubernetes_zones, DAEMON / f"kubernetes-{each}.yaml", "henge")
+      for each in ("storage", "sidecar", "managed")),
+    (kubernetes_zones, DEPLOY / "kubernetes.yaml", "kv"),
     (kubernetes, DAEMON / "kubernetes-managed.yaml", "henge", 5),
     (kubernetes, DEPLOY / "kubernetes.yaml", "kv", 6),
 ]
@@ -176,7 +205,8 @@ SCENARIOS = [
 
 def main():
     build = None if sys.argv[1] == "--buildah" else os.path.realpath(sys.argv[1])
-    require_programs("redis-cli", *(["dpkg", "etcd"] if build else ["buildah"]))
+    require_programs("redis-cli", "redis-server",
+                     *(["dpkg", "etcd"] if build else ["buildah"]))
     os.umask(0o022)
     enter_bridged_network()
     engine = replay(build) if build else Buildah()

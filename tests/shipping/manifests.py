@@ -1,7 +1,10 @@
 """Starts the containers of a compose file or a Kubernetes manifest, with their commands, variables,
 volumes and probes. Published ports, security options and restart policies are not applied."""
+import subprocess
+
 import yaml
 
+from engines import new_directory
 from harness.waiting import until
 from harness.web import get
 from project import Container
@@ -36,7 +39,8 @@ def compose_up(project, path):
 class Pod(Container):
     def __init__(self, project, workload, index, services):
         name, template = f"{workload['metadata']['name']}-{index}", workload["spec"]["template"]
-        self.spec, = template["spec"]["containers"]
+        self.spec, *others = template["spec"]["containers"]
+        self.others = {each["name"]: each for each in others}
         declared = {each["name"]: each["secret"]["secretName"] if "secret" in each else None
                     for each in template["spec"].get("volumes", [])}
         declared |= {each["metadata"]["name"]: None
@@ -67,6 +71,23 @@ class Pod(Container):
         until(lambda: self.check() or
               (reply := get(self.host, ports.get(port, port), path))[0] != 200 and (path, reply))
 
+    def start_other(self, name):
+        """Starts another container of the pod. Unless it has the pod's image, it runs this
+        machine's program of that name, as its user and with a new directory for its volume."""
+        spec = self.others[name]
+        words = spec["command"]
+        if spec["image"] == self.spec["image"]:
+            command = self.command(words)
+        else:
+            mount, = spec["volumeMounts"]
+            directory = new_directory()
+            directory.chmod(0o777)
+            user = spec["securityContext"]["runAsUser"]
+            command = ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups",
+                       *(directory if word == mount["mountPath"] else word for word in words)]
+        return subprocess.Popen(self.wrap(command), stdin=subprocess.DEVNULL,
+                                stdout=subprocess.DEVNULL)
+
     def run_hook(self, name):
         if hook := self.spec.get("lifecycle", {}).get(name):
             self.await_handler(hook)
@@ -76,15 +97,21 @@ class Pod(Container):
         super().terminate()
 
 
-def kubernetes_apply(project, path):
-    """Returns the pods by name, once they pass their probes. A Secret is the volume of its name."""
+def kubernetes_pods(project, path):
+    """Returns pods that have not been started. A Secret is the volume of its name."""
     items = list(yaml.safe_load_all(path.read_text()))
     services = [item for item in items if item["kind"] == "Service"]
-    pods = [Pod(project, item, index, services) for item in items
+    return [Pod(project, item, index, services) for item in items
             if item["kind"] in ("StatefulSet", "Deployment")
             for index in range(item["spec"]["replicas"])]
+
+
+def kubernetes_apply(project, path):
+    """Returns the pods by name, once they pass their probes."""
+    pods = kubernetes_pods(project, path)
     for pod in pods:
         pod.start()
+        pod.running = {name: pod.start_other(name) for name in pod.others}
     for pod in reversed(pods):  # kv-guard comes first, and probes the others
         pod.run_hook("postStart")
         for probe in ("startupProbe", "livenessProbe", "readinessProbe"):

@@ -124,7 +124,19 @@ spec:
         - name: kv
           image: kv
           imagePullPolicy: IfNotPresent
-          command: [kv, "6379"]
+          command: # a zone that appeared or vanished by itself would move keys
+            - sh
+            - -c
+            - |
+              case ${USE_ZONES:-yes}/$HENGE_ZONE in
+                yes/?*) ;;
+                no/*) unset HENGE_ZONE ;;
+                yes/) echo "this pod has no zone: label its node, or set USE_ZONES=no in kv-settings" >&2; exit 2 ;;
+                *) echo "USE_ZONES must be yes or no" >&2; exit 2 ;;
+              esac
+              exec kv "$@"
+            - sh
+          args: ["6379"]
           envFrom: [{configMapRef: {name: kv-settings, optional: true}}]
           env:
             # By default SIGTERM drains the member, so every update would move its data out and back.
@@ -132,7 +144,7 @@ spec:
             # Members that start without their volumes must not form a new cluster in gossip mode.
             - {name: KV_MODE, value: managed}
             - {name: HENGE_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            # Kubernetes 1.35 copies this label from the node. Without it, the zone is empty.
+            # Kubernetes 1.35 copies this label from the node.
             - name: HENGE_ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - {name: HENGE_ADVERTISE, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
