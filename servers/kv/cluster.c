@@ -237,8 +237,10 @@ void cluster_changed(struct cluster *cluster) {
         /* The events only wake the server. */
     }
     /* Exit if another process has won a conflict over this node's name; henge logs it. */
-    cluster->is_over |=
-        henge_stats_get(cluster->node, &stats) == HENGE_OK && stats.has_name_conflict != 0;
+    if (henge_stats_get(cluster->node, &stats) == HENGE_OK && stats.has_name_conflict != 0) {
+        cluster->is_over = cluster->has_failed = true;
+        cluster->failure = HENGE_CONFLICT;
+    }
 }
 
 /* A short settle_ms is safe, because members with different rings reject each other's requests. */
