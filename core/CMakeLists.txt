@@ -20,6 +20,7 @@ henge_room(runtime
         faults/link_tally.c faults/serving.c faults/suppression.c faults/zones.c
         service/node_census.c service/node_hints.c service/node_topology.c service/service.c
         events/broadcasts.c events/node_event.c events/subscriptions.c
+        background/kept_placement.c
         background/maintenance.c background/offload.c background/seed_names.c background/view_publisher.c
         runtime/node_random.c runtime/registry.c runtime/versions.c runtime/view_holders.c
         view_file/disk.c view_file/extension.c view_file/follower.c view_file/format.c view_file/image.c
@@ -30,7 +31,8 @@ henge_room(runtime
         diagnostics/address_watch.c diagnostics/node_log.c
         discovery/resolve.c discovery/seed_query.c discovery/seed_source.c discovery/seed_srv.c
         storage/data_file.c storage/installed_file.c storage/key_set.c storage/keys_file.c
-        storage/node_files.c storage/owners_file.c storage/ring_tally.c
+        storage/node_files.c storage/owners_file.c storage/placement_file.c
+        storage/ring_tally.c
         threads/affinity.c threads/priority.c threads/app_loop.c threads/starvation.c threads/thread.c
         threads/process_cpus.c threads/waker.c
     LINK config node io membership record ring base)

@@ -181,6 +181,11 @@ bool membership_broadcast(struct membership *membership, const void *payload, si
 enum henge_status membership_set_payload(struct membership *membership,
                                          const struct record_fields *fields, uint64_t now_ns);
 
+/* Notes that the owner has set these labels (enum record_label) since the node started, so that a
+ * predecessor's do not replace them. */
+void membership_claim_labels(struct membership *membership, uint32_t labels);
+uint32_t membership_claimed_labels(const struct membership *membership);
+
 /* Returns the fields of this node's record as a starting point for membership_set_payload. The
  * weight, vnodes and token choices are those that the owner set, even if the record hides them. */
 void membership_own_fields(const struct membership *membership, struct record_fields *fields_out);

@@ -309,6 +309,14 @@ enum henge_status membership_set_ring_state(struct membership *membership,
     return status;
 }
 
+void membership_claim_labels(struct membership *membership, uint32_t labels) {
+    membership->place.claimed_labels |= (uint8_t)labels;
+}
+
+uint32_t membership_claimed_labels(const struct membership *membership) {
+    return membership->place.claimed_labels;
+}
+
 void membership_await_data(struct membership *membership, bool awaits_data) {
     place_await_data(&membership->place, &membership->state, awaits_data);
 }

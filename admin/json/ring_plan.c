@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { WEIGHT_MAX = 100, OWNERS_DEFAULT = 3 };
+enum { WEIGHT_MAX = 100, VNODES_MAX = 1000, OWNERS_DEFAULT = 3 };
 
 /* One of the two rings, and the load of each slot. */
 struct side {
@@ -64,6 +64,8 @@ static bool check_list(const json_t *request, const char *key, json_type kind,
         snprintf(where, sizeof(where), "%s[%zu].", key, index);
         if (!has_kind(entry, JSON_STRING, where, "name", reason) ||
             !has_kind(entry, JSON_STRING, where, "zone", reason) ||
+            !has_kind(entry, JSON_STRING, where, "region", reason) ||
+            !has_kind(entry, JSON_INTEGER, where, "vnodes", reason) ||
             !has_kind(entry, JSON_INTEGER, where, "weight", reason)) {
             return false;
         }
@@ -114,6 +116,39 @@ static bool weigh_all(struct side *side, const json_t *entries, struct reason *r
                               WEIGHT_MAX);
         }
         member->weight = (uint16_t)weight_of(entry);
+    }
+    return true;
+}
+
+static void place(struct henge_ring_member *member, const json_t *entry) {
+    member->zone = json_text(entry, "zone", member->zone);
+    member->region = json_text(entry, "region", member->region);
+    member->vnodes = (uint16_t)json_number(entry, "vnodes", member->vnodes);
+}
+
+/* An entry without a name applies to all members. */
+static bool place_all(struct side *side, const json_t *entries, struct reason *reason) {
+    size_t index;
+    json_t *entry;
+    json_array_foreach(entries, index, entry) {
+        const char *name = json_text(entry, "name", NULL);
+        const int64_t vnodes = json_number(entry, "vnodes", 1);
+        if (name != NULL && find(side, name) == NULL) {
+            return reason_set(reason, "no member \"%.64s\" is in the ring", name);
+        }
+        if (vnodes < 1 || vnodes > VNODES_MAX) {
+            return reason_set(reason, "vnodes must be 1 to %d", VNODES_MAX);
+        }
+        if (strlen(json_text(entry, "zone", "")) >= HENGE_LABEL_BYTES ||
+            strlen(json_text(entry, "region", "")) >= HENGE_LABEL_BYTES) {
+            return reason_set(reason, "a zone or region has at most %d bytes",
+                              HENGE_LABEL_BYTES - 1);
+        }
+        for (size_t i = 0; i < side->count; i++) {
+            if (name == NULL || strcmp(side->members[i].name, name) == 0) {
+                place(&side->members[i], entry);
+            }
+        }
     }
     return true;
 }
@@ -263,6 +298,7 @@ static json_t *compare(const struct side *before, const struct side *after, size
     }
     json_t *document = json_object();
     json_put_u64(document, "count", owners);
+    json_put_bool(document, "supports_placements", true);
     json_put(document, "moved", json_real(primaries.share));
     json_put(document, "lists_moved", json_real(lists.share));
     json_put(document, "copies", json_real(lists.copies));
@@ -280,7 +316,8 @@ static bool sides_make(struct side *before, struct side *after, const struct rin
            side_init(after, plan, json_array_size(added), reason) &&
            weigh_all(after, json_object_get(request, "weights"), reason) &&
            remove_all(after, json_object_get(request, "remove"), reason) &&
-           add_all(after, plan, added, reason);
+           add_all(after, plan, added, reason) &&
+           place_all(after, json_object_get(request, "placements"), reason);
 }
 
 json_t *ring_plan_json(const struct ring_plan *plan, const json_t *request,
@@ -288,6 +325,7 @@ json_t *ring_plan_json(const struct ring_plan *plan, const json_t *request,
     if (!has_kind(request, JSON_INTEGER, "", "count", reason_out) ||
         !check_list(request, "add", JSON_OBJECT, reason_out) ||
         !check_list(request, "remove", JSON_STRING, reason_out) ||
+        !check_list(request, "placements", JSON_OBJECT, reason_out) ||
         !check_list(request, "weights", JSON_OBJECT, reason_out)) {
         return NULL;
     }

@@ -20,7 +20,7 @@ struct ring_plan {
 /* The request, in which each part may be missing:
  *
  *     {"count": owners of a key, "add": [{"name","zone","weight"}], "remove": [name],
- *      "weights": [{"name","weight"}]}
+ *      "weights": [{"name","weight"}], "placements": [{"name","zone","region","vnodes"}]}
  *
  * The reply:
  *
@@ -28,6 +28,7 @@ struct ring_plan {
  *      "name","zone","weight_before","weight_after","share_before","share_after",
  *      "replicas_before","replicas_after"}]}
  *
+ *     supports_placements  true; an older daemon lacks it, and ignores "placements"
  *     moved          part of the hash space that gets another first owner
  *     lists_moved    part of the hash space whose list of owners changes
  *     copies         data to copy, in units of one copy of all data

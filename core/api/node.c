@@ -11,6 +11,7 @@
 #include "core/health/condition_posts.h"
 #include "core/health/health_report.h"
 #include "core/config/config.h"
+#include "core/background/kept_placement.h"
 #include "core/background/maintenance.h"
 #include "core/api/node_check.h"
 #include "core/api/node_internal.h"
@@ -109,6 +110,9 @@ static enum henge_status node_prepare(struct henge_node *node, char *reason, siz
     maintenance_open(node);
     if (node->files.has_unusable_keys) {
         snprintf(reason, capacity, KEY_SET_RELABEL_PROBLEM);
+        return HENGE_INVALID;
+    }
+    if (!kept_placement_open(node, reason, capacity)) {
         return HENGE_INVALID;
     }
     node->random_seed = hash64_pair(node->config.random_seed, hash64_text(node->config.name));

@@ -2,6 +2,7 @@
 #include "core/background/maintenance.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "core/background/kept_placement.h"
 #include "core/runtime/registry.h"
 #include "core/background/seed_names.h"
 #include <string.h>
@@ -97,6 +98,7 @@ void maintenance_collect(struct henge_node *node, struct node_facts *facts) {
     facts->weight = own.weight;
     facts->is_draining = self->record->ring_state == HENGE_RING_DRAINING;
     facts->tokens = tokens_of(gossip);
+    kept_placement_collect(node, &facts->placement);
     facts->peers_count =
         membership_former_addresses(gossip->membership, facts->peers, PEERS_FILE_MAX);
     facts->installed = installed_copy(node, facts->installed_written);

@@ -260,6 +260,10 @@ static const struct setting settings[] = {
     SETTING("ring.await_data", ring_await_data, yes_no, "yes | no", ALWAYS(0),
             "The node owns no keys until the application has fetched their data or the node "
             "is activated. Enable it for applications that store data."),
+    NUMBER("ring.placement_version", ring_placement_version, 0, 1000000000, ALWAYS(0),
+           "With ring.policy = storage, a restarted member keeps its zone, region, vnodes and "
+           "ring.even_zones, and refuses another ring_salt. Raise this number to adopt the "
+           "configured values at the next start. That moves keys; see 'henge ring plan'."),
     SETTING("ring.compact", ring_compact, yes_no, "yes | no", ALWAYS(0),
             "Builds rings without lookup tables. Enable it if lookups are rare: rings take a "
             "third of the memory, and lookups take ten times as long."),

@@ -70,6 +70,7 @@
     NODE(MEMBERS_DOWN, members_down, WARNING) \
     NODE(REMOVALS_WITHHELD, removals_withheld, WARNING) \
     NODE(DRAINED, drained, WARNING, .hold_ms = DRAINED_HOLD_MS) \
+    NODE(PLACEMENT_KEPT, placement_kept, WARNING) \
     SERVICE(ZONE_MISMATCH, zone_mismatch, WARNING, BY_TOPOLOGY) \
     SERVICE(MEMBERS_OUTDATED, members_outdated, WARNING, BY_TOPOLOGY) \
     SERVICE(PLACEMENT_IGNORED, placement_ignored, WARNING, BY_TOPOLOGY) \

@@ -43,3 +43,55 @@ void removals_withheld_describe(const struct henge_node *node, struct henge_cond
                      "remaining members, which must have the space for them",
                      first_step(limit));
 }
+
+enum { KEPT_TEXT_BYTES = HENGE_CONDITION_TEXT_BYTES };
+
+/* Appends a setting to the list if the node uses another value than the configured one. */
+static void note_kept(char text[KEPT_TEXT_BYTES], const char *key, const char *kept,
+                      const char *configured) {
+    const size_t used = strlen(text);
+    if (strcmp(kept, configured) != 0) {
+        (void)snprintf(text + used, KEPT_TEXT_BYTES - used, "%s%s \"%s\" instead of \"%s\"",
+                       used > 0 ? ", " : "", key, kept, configured);
+    }
+}
+
+/* Only a kept placement (kept_placement.h) or a command makes the record differ from the
+ * configuration. */
+static void list_kept(const struct henge_node *node, char text_out[KEPT_TEXT_BYTES]) {
+    const struct membership *membership = node->gossip->membership;
+    const struct henge_config *config = &node->config;
+    const uint32_t claimed = membership_claimed_labels(membership);
+    struct record_fields own;
+    membership_own_fields(membership, &own);
+    text_out[0] = '\0';
+    note_kept(text_out, "zone", own.zone, (claimed & LABEL_ZONE) != 0 ? own.zone : config->zone);
+    note_kept(text_out, "region", own.region,
+              (claimed & LABEL_REGION) != 0 ? own.region : config->region);
+    note_kept(text_out, "role", own.role, (claimed & LABEL_ROLE) != 0 ? own.role : config->role);
+    if (own.vnodes != config->vnodes) {
+        char kept[16], configured[16];
+        (void)snprintf(kept, sizeof(kept), "%u", own.vnodes);
+        (void)snprintf(configured, sizeof(configured), "%u", config->vnodes);
+        note_kept(text_out, "vnodes", kept, configured);
+    }
+    if (node->files.has_kept_even_zones) {
+        note_kept(text_out, "ring.even_zones", config->ring_even_zones != 0 ? "yes" : "no",
+                  config->ring_even_zones != 0 ? "no" : "yes");
+    }
+}
+
+bool placement_kept_holds(const struct henge_node *node, uint64_t now_ns) {
+    char text[KEPT_TEXT_BYTES];
+    (void)now_ns;
+    list_kept(node, text);
+    return text[0] != '\0';
+}
+
+void placement_kept_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    char text[KEPT_TEXT_BYTES];
+    list_kept(node, text);
+    CONDITION_CAUSE(out, "so that its restart moves no key, this member has kept %.190s", text);
+    CONDITION_REMEDY(out, "change the settings back; or preview the move with 'henge ring plan', "
+                          "and restart all members with a higher ring.placement_version");
+}

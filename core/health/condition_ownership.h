@@ -1,5 +1,5 @@
-/* core/health/condition_ownership.h - the rule of removals_withheld. condition_rules.h describes
- * the two functions of a rule. Gossip thread only. */
+/* core/health/condition_ownership.h - the rules of removals_withheld and placement_kept.
+ * condition_rules.h describes the two functions of a rule. Gossip thread only. */
 #ifndef CORE_HEALTH_CONDITION_OWNERSHIP_H
 #define CORE_HEALTH_CONDITION_OWNERSHIP_H
 
@@ -7,5 +7,7 @@
 
 bool removals_withheld_holds(const struct henge_node *node, uint64_t now_ns);
 void removals_withheld_describe(const struct henge_node *node, struct henge_condition_state *out);
+bool placement_kept_holds(const struct henge_node *node, uint64_t now_ns);
+void placement_kept_describe(const struct henge_node *node, struct henge_condition_state *out);
 
 #endif

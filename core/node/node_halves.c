@@ -71,6 +71,7 @@ void node_settings_gossip(const struct henge_config *config, uint32_t packet_ove
                     (config->rejoin_after_eviction | config->verify_members) != 0,
                 .chooses_tokens_first = config->ring_token_choices > 1,
                 .has_token_choices = config->ring_token_choices > 1,
+                .has_role_rings = config->ring_roles[0] != '\0',
             },
         .ring_removal_delay_ns =
             is_storage ? UNTIL_REMOVED : config->ring_removal_delay_ms * NS_PER_MS,

@@ -89,6 +89,13 @@ enum henge_status own_record_fields(const struct henge_config *config,
     return HENGE_OK;
 }
 
+uint32_t own_record_label(const char *key) {
+    return strcmp(key, "role") == 0     ? LABEL_ROLE
+           : strcmp(key, "region") == 0 ? LABEL_REGION
+           : strcmp(key, "zone") == 0   ? LABEL_ZONE
+                                        : 0;
+}
+
 static bool field_set(struct record_fields *fields, const char *key, const char *value) {
     if (strcmp(key, "role") == 0) {
         label_set(&fields->role, &fields->role_bytes, value);

@@ -15,5 +15,7 @@ enum henge_status own_record_fields(const struct henge_config *config,
  * invalid key, HENGE_FULL beyond the limits, and HENGE_NOT_FOUND if there is nothing to remove. */
 enum henge_status own_record_set_pair(struct record_fields *fields, const char *key,
                                       const char *value);
+/* Returns the enum record_label that this key sets, or 0 if it is ordinary metadata. */
+uint32_t own_record_label(const char *key);
 
 #endif

@@ -269,6 +269,8 @@ static enum henge_status set_pair(const struct control *control, uint64_t now_ns
     }
     if (problem != NULL) {
         log_write(&node->runtime->log, HENGE_LOG_WARN, "%s: %s", node->config.name, problem);
+    } else if (status == HENGE_OK) {
+        membership_claim_labels(node->gossip->membership, own_record_label(control->key));
     }
     return status;
 }

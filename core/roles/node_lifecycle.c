@@ -17,6 +17,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "core/config/config.h"
+#include "core/background/kept_placement.h"
 #include "core/background/maintenance.h"
 #include "core/background/view_publisher.h"
 #include "core/events/subscriptions.h"
@@ -190,6 +191,7 @@ enum henge_status node_begin(struct henge_node *node, uint64_t now_ns) {
     membership->former_count = node->former_count;
     membership->wall_ms = runtime_wall_ms(runtime);
     membership->one_way = seal_one_way;
+    kept_placement_apply(node, &self, membership);
     if (tokens->are_chosen && membership->chooses_tokens_first) {
         membership->chooses_tokens_first = false;
         self.choices = tokens->choices;

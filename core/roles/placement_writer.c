@@ -71,7 +71,9 @@ static uint64_t placement_hash(const struct gossip_node *gossip) {
     const uint64_t tokens =
         gossip_node_token_selection_of(gossip, &choices, &bytes) ? hash64(choices, bytes) : 0;
     const uint64_t owners =
-        gossip->settings.ring_removal_delay_ns == UNTIL_REMOVED ? gossip->rings.fingerprint : 0;
+        gossip->settings.ring_removal_delay_ns == UNTIL_REMOVED
+            ? gossip->rings.fingerprint + counter_get(&gossip->counters.is_joined)
+            : 0;
     return ring != NULL ? hash64_pair(tokens, hash64_pair(ring->id.version, ring->id.hash))
                         : tokens + owners;
 }

@@ -6,6 +6,7 @@
  *     NAME.peers        addresses of members
  *     NAME.peer_ids     which members those are
  *     NAME.ring         the weight and drain state set at run time
+ *     NAME.placement    its zone and tokens, with the storage policy: placement_file.h
  *     NAME.installed    the last installed ring: installed_file.h
  *     NAME.owners       the ring's other owners, with the storage policy: owners_file.h
  *     NAME.keys         the cluster keys, once they have been rotated: keys_file.h

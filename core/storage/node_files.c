@@ -29,6 +29,7 @@ static const struct {
     {"generation", "members may temporarily ignore this node if it restarts with its clock set "
                    "back"},
     {"place", "the node may own different keys after a restart"},
+    {"placement", "a restart with another zone or vnodes may move keys"},
     {"peers", "the node can rejoin only through its seeds after a restart"},
     {"ring", "a drain or weight change will not survive a restart"},
     {"installed", "a restarted node has no installed ring until another member sends it"},
@@ -149,6 +150,14 @@ static void owners_take(struct node_files *files) {
     files->owners_digest = files->owners != NULL && files->owners->size > 0;
 }
 
+static void placement_take(struct node_files *files) {
+    const struct data_file file = file_of(files, "placement");
+    const enum henge_status status = placement_file_read(&file, &files->placement);
+    if (status != HENGE_OK) {
+        set_aside(files, "placement", status);
+    }
+}
+
 static void generation_log(const struct node_files *files, uint64_t clock_ms) {
     const uint64_t before = files->generations_written.latest;
     const struct data_file file = file_of(files, "generation");
@@ -233,6 +242,15 @@ static void tokens_put(struct node_files *files, const struct tokens *tokens,
     if (tokens->are_chosen && is_new &&
         is_written("place", token_file_write(config->data_dir, config->name, tokens), failure)) {
         files->tokens = *tokens;
+    }
+}
+
+static void placement_put(struct node_files *files, const struct saved_placement *placement,
+                          struct failure *failure) {
+    const struct data_file file = file_of(files, "placement");
+    if (placement->exists && !saved_placements_are_equal(placement, &files->placement) &&
+        is_written("placement", placement_file_write(&file, placement), failure)) {
+        files->placement = *placement;
     }
 }
 
@@ -333,6 +351,7 @@ void node_files_open(struct node_files *files, uint64_t wall_ms) {
     if (status != HENGE_OK) {
         set_aside(files, "installed", status);
     }
+    placement_take(files);
     owners_take(files);
     if (files->keys != NULL) {
         keys_take(files);
@@ -366,6 +385,7 @@ enum henge_status node_files_write(struct node_files *files, struct node_facts *
     /* State that determines ownership is not delayed either, unless the disk is failing. */
     if (!is_early || !files->is_failing) {
         tokens_put(files, &facts->tokens, &failure);
+        placement_put(files, &facts->placement, &failure);
         installed_put(files, facts, &failure);
         owners_put(files, facts, &failure);
     }
@@ -398,6 +418,7 @@ enum henge_status node_files_keep_ring(struct node_files *files, const struct no
                                          .weight_configured = configured};
     /* Tokens first: after a crash in between, the old weight uses only the old tokens. */
     tokens_put(files, &facts->tokens, &failure);
+    placement_put(files, &facts->placement, &failure);
     ring_put(files, &failure);
     return failure.suffix == NULL ? HENGE_OK : round_end(files, &failure);
 }

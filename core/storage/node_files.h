@@ -15,6 +15,7 @@
 #include "core/diagnostics/unsaved_files.h"
 #include "core/storage/data_file.h"
 #include "core/storage/key_set.h"
+#include "core/storage/placement_file.h"
 #include "membership/state/installed_ring.h"
 #include "membership/state/saved_owners.h"
 #include "henge/runtime.h"
@@ -40,6 +41,9 @@ struct node_files {
     uint64_t previous_generation;
     struct ring_settings ring_written;
     struct tokens tokens;
+    struct saved_placement placement;
+    /* The saved ring.even_zones has replaced the configured one. Constant after startup. */
+    bool has_kept_even_zones;
     struct installed_ring *installed; /* NULL: none */
     struct saved_owners *owners;      /* from node_files_open until the node has restored them */
     uint64_t owners_digest;           /* membership_owners_digest; 0: the file has none */
@@ -55,6 +59,7 @@ struct node_facts {
     uint64_t generation;
     bool is_accepted; /* it has joined, or others have joined it */
     struct tokens tokens;
+    struct saved_placement placement; /* written only if it exists */
     uint32_t weight;
     bool is_draining;
     struct former_peer peers[PEERS_FILE_MAX];
@@ -74,9 +79,9 @@ struct node_facts {
  * it stores in generations.latest. */
 void node_files_open(struct node_files *files, uint64_t wall_ms);
 uint32_t node_files_peers(struct node_files *files, struct former_peer peers_out[PEERS_FILE_MAX]);
-/* Writes what has changed: keys, tokens, owners and the installed ring immediately, and the rest at
- * most every two seconds unless `is_last`. Returns HENGE_SYSTEM, and logs the cause, if a write
- * fails. */
+/* Writes what has changed: keys, tokens, placement, owners and the installed ring immediately, and
+ * the rest at most every two seconds unless `is_last`. Returns HENGE_SYSTEM, and logs the cause, if
+ * a write fails. */
 enum henge_status node_files_write(struct node_files *files, struct node_facts *facts,
                                    bool is_last);
 /* Writes the keys immediately if they have changed. */

@@ -340,6 +340,11 @@ struct henge_config {
     enum henge_ring_policy ring_policy;
     /* Private: which of those three henge_config_set has set, and which the policy has. */
     uint16_t ring_policy_overridden, ring_policy_applied;
+    /* ring.placement_version: 0..1000000000 (0). With the storage policy, a node keeps the zone,
+     * region and tokens in its data_dir, unless this number is higher than at its last start. See
+     * docs/lifecycle.md. */
+    uint32_t ring_placement_version;
+    uint32_t ring_placement_reserved; /* 0 */
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

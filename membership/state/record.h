@@ -27,6 +27,8 @@ enum {
     PAIR_OVERHEAD_BYTES = 2
 };
 
+enum record_label { LABEL_ROLE = 1, LABEL_REGION = 2, LABEL_ZONE = 4 };
+
 /* The decoded form of a record. Strings point into the caller's bytes, and are NUL-terminated only
  * in a struct record. */
 struct record_fields {

@@ -13,6 +13,7 @@
 #ifndef MEMBERSHIP_STATE_SAVED_OWNERS_H
 #define MEMBERSHIP_STATE_SAVED_OWNERS_H
 
+#include "base/bytes.h"
 #include "base/memory.h"
 
 struct saved_owners {
@@ -34,6 +35,12 @@ static inline void saved_owners_destroy(struct memory *memory, struct saved_owne
     if (saved != NULL) {
         memory_release(memory, saved, sizeof(*saved) + saved->size, HENGE_MEMORY_RING);
     }
+}
+
+/* The hash of the ring's parameters in a list that 0.6.0 has saved, or 0 if the list is empty. */
+static inline uint64_t saved_owners_ring_parameters(const struct saved_owners *saved) {
+    struct bytes_reader reader = bytes_reader_of(saved->bytes, saved->size);
+    return bytes_get_u64(&reader);
 }
 
 #endif

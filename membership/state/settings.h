@@ -80,6 +80,9 @@ struct membership_settings {
     bool chooses_tokens_first;
     /* The node uses token choices, and takes over its predecessor's (resumption.h). */
     bool has_token_choices;
+    /* It also takes over its predecessor's zone, region and vnodes, since it has saved none. */
+    bool inherits_placement;
+    bool has_role_rings; /* so that the role is part of that placement too */
     uint64_t random_seed;
     uint64_t wall_ms; /* the wall clock at creation; membership_wall_set changes it */
     /* For leave proofs (leave_proof.h): a one-way function, and 16 random bytes private to this

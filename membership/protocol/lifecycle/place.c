@@ -1,6 +1,7 @@
 /* place.c - see place.h. */
 #include "membership/protocol/lifecycle/place.h"
 #include "membership/protocol/lifecycle/resumption.h"
+#include "membership/state/record_marks.h"
 
 void place_init(struct ring_place *place, const struct node_state *state,
                 const struct membership_settings *settings) {
@@ -17,7 +18,8 @@ void place_init(struct ring_place *place, const struct node_state *state,
 
 bool place_may_be_resumed(const struct ring_place *place, const struct node_state *state) {
     return node_state_delays_removals(state) &&
-           (place->awaits_data || place->drains_without_place || state->settings.has_token_choices);
+           (place->awaits_data || place->drains_without_place ||
+            state->settings.has_token_choices || state->settings.inherits_placement);
 }
 
 static bool is_shown_joining(const struct node_state *state) {
@@ -60,16 +62,48 @@ void place_predecessor_left(struct ring_place *place, const struct node_state *s
     }
 }
 
+static bool is_reduced(const struct record_fields *fields) {
+    struct henge_version version;
+    return boot_id_version(fields->boot_id, &version) &&
+           (version.features & HENGE_FEATURE_HEALTH) != 0 &&
+           (fields->payload_version & MARK_REDUCED) != 0;
+}
+
 static bool has_place(const struct record_fields *fields) {
     return fields->ring_state == HENGE_RING_ACTIVE ||
            (fields->ring_state == HENGE_RING_DRAINING && fields->weight > 0);
+}
+
+static void inherit_placement(const struct ring_place *place, const struct node_state *state,
+                              const struct record_fields *former, struct record_fields *fields) {
+    if (state->settings.has_role_rings && (place->claimed_labels & LABEL_ROLE) == 0) {
+        fields->role = former->role;
+        fields->role_bytes = former->role_bytes;
+    }
+    if ((place->claimed_labels & LABEL_REGION) == 0) {
+        fields->region = former->region;
+        fields->region_bytes = former->region_bytes;
+    }
+    if ((place->claimed_labels & LABEL_ZONE) == 0) {
+        fields->zone = former->zone;
+        fields->zone_bytes = former->zone_bytes;
+    }
+    /* A member that was shedding load did not advertise its real number. */
+    if (!is_reduced(former)) {
+        fields->vnodes = former->vnodes;
+    }
 }
 
 void place_resume(struct ring_place *place, const struct node_state *state,
                   const struct record_fields *former, struct record_fields *fields) {
     const bool has_tokens = has_place(former) ||
                             (former->ring_state == HENGE_RING_JOINING && former->choices_bytes > 0);
-    if (state->settings.has_token_choices && has_tokens) {
+    const bool inherits = state->settings.inherits_placement && has_place(former) &&
+                          (former->weight > 0 || is_reduced(former));
+    if (inherits) {
+        inherit_placement(place, state, former, fields);
+    }
+    if (inherits || (state->settings.has_token_choices && has_tokens)) {
         fields->choices = former->choices;
         fields->choices_bytes = former->choices_bytes;
         place_tokens_chosen(place);

@@ -22,6 +22,7 @@ struct ring_place {
     bool has_chosen_tokens;    /* the owner chooses them only once */
     bool awaits_data;          /* JOINING until the application has the data for its ranges */
     bool can_refill;           /* membership_can_refill */
+    uint8_t claimed_labels;    /* membership_claim_labels */
     bool has_resumed;          /* it took over its predecessor's place, and has not lost it since */
 };
 
@@ -41,7 +42,7 @@ void place_lost(struct ring_place *place, const struct node_state *state);
 /* A seed reports that the previous process with this name has left, or was evicted. */
 void place_predecessor_left(struct ring_place *place, const struct node_state *state);
 /* Takes over what `former`, the predecessor's record, has of a place. `fields` is the record that
- * this node is about to publish. */
+ * this node is about to publish, and may point into `former` afterward. */
 void place_resume(struct ring_place *place, const struct node_state *state,
                   const struct record_fields *former, struct record_fields *fields);
 

@@ -1,9 +1,10 @@
 /* resumption.h - lets a member that restarts within the removal delay resume
  * its place in the ring without any other ring changing.
  *
- * A new process does not know whether its predecessor still owns ranges. Its first records are
- * JOINING or lack its tokens, and would move those ranges. So it marks them as provisional. A node
- * whose ring still has the predecessor does not merge a provisional record that differs from it:
+ * A new process does not know whether its predecessor still owns ranges. Its first records may be
+ * JOINING, lack its tokens or have another zone, and would move those ranges. So it marks them as
+ * provisional. A node whose ring still has the predecessor does not merge a provisional record that
+ * differs from it:
  *
  *     restarted member                       any other node
  *       |-- provisional record, by any path -->|   not merged

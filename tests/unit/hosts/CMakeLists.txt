@@ -58,6 +58,9 @@ henge_unit_test(test_conditions TIER quick
 henge_unit_test(test_ownership TIER ci
     SOURCES test_ownership.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
+henge_unit_test(test_kept_placement TIER ci
+    SOURCES test_kept_placement.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
+    LINK messenger simulation)
 henge_unit_test(test_succession TIER ci
     SOURCES test_succession.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)

@@ -39,6 +39,7 @@ static const struct number_key {
     {"ring.removal_delay_ms", 0, 86400000, 0},
     {"ring.rejoin_hold_ms", 0, 600000, 5000},
     {"ring.token_choices", 1, 16, 1},
+    {"ring.placement_version", 0, 1000000000, 0},
     {"ring.points_max", 1000, 16777216, 16777216},
     {"ring.installed_bytes_max", 1024, 33554432, 33554432},
     {"publish.window_ms", 0, 60000, 250},

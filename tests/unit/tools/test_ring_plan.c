@@ -196,6 +196,9 @@ Test(ring_plan, an_invalid_plan_is_refused_with_a_reason) {
         {"{\"weights\":[{\"name\":\"n1\",\"weight\":-1}]}", "0 to 100"},
         {"{\"add\":[{\"name\":\"n1\"}]}", "already"},
         {"{\"add\":[{\"name\":\"x\"},{\"name\":\"x\"}]}", "already"},
+        {"{\"placements\":[{\"name\":\"x\",\"zone\":\"a\"}]}", "no member"},
+        {"{\"placements\":[{\"vnodes\":0}]}", "1 to 1000"},
+        {"{\"placements\":[{\"zone\":1}]}", "must be a string"},
         {"{\"add\":[{}]}", "the name must be"},
         {"{\"add\":[{\"name\":\"x\",\"weight\":101}]}", "0 to 100"},
         {"{\"add\":[{\"name\":\"0123456789012345678901234567890123456789"
@@ -212,4 +215,15 @@ Test(ring_plan, an_invalid_plan_is_refused_with_a_reason) {
                            reason.text);
         json_decref(request);
     }
+}
+
+Test(ring_plan, a_member_alone_in_its_zone_gets_a_copy_of_every_key) {
+    const struct ring_plan plan = plan_of(6, 3);
+    json_t *document =
+        planned(&plan, "{\"placements\":[{\"zone\":\"a\"},{\"name\":\"n1\",\"zone\":\"b\"}]}");
+    cr_assert_float_eq(json_fraction(member_of(document, "n1"), "replicas_after", 0), 1.0 / 3,
+                       1e-6);
+    cr_assert_eq(number(document, NULL, "moved"), 0);
+    cr_assert_gt(number(document, NULL, "copies"), 0);
+    json_decref(document);
 }

@@ -11,9 +11,11 @@
 #include <string.h>
 
 enum { PLAN_MS = 60000, PLAN_WEIGHT_MAX = 100 }; /* the daemon builds two rings */
+enum { PLAN_VNODES_MAX = 1000 };
+enum { OPTION_ZONE = 0x200, OPTION_REGION, OPTION_VNODES };
 
 struct plan_options {
-    json_t *add, *remove, *weights;
+    json_t *add, *remove, *weights, *placements;
     long count;
 };
 
@@ -55,6 +57,25 @@ static void change_parse(struct plan_options *options, char *name, struct argp_s
     (void)json_array_append_new(options->weights, entry);
 }
 
+/* [NAME=]VALUE */
+static void placement_parse(struct plan_options *options, const char *key, char *argument,
+                            struct argp_state *state) {
+    const char *value = split(argument, '=');
+    json_t *entry = json_object();
+    if (value != NULL) {
+        json_put_text(entry, "name", argument);
+    } else {
+        value = argument;
+    }
+    if (strcmp(key, "vnodes") == 0) {
+        json_put_u64(entry, key,
+                     (uint64_t)command_parse_number(state, "--vnodes", value, 1, PLAN_VNODES_MAX));
+    } else {
+        json_put_text(entry, key, value);
+    }
+    (void)json_array_append_new(options->placements, entry);
+}
+
 static error_t plan_parse(int key, char *argument, struct argp_state *state) {
     struct plan_options *options = state->input;
     switch (key) {
@@ -68,6 +89,15 @@ static error_t plan_parse(int key, char *argument, struct argp_state *state) {
         return 0;
     case 'w':
         change_parse(options, argument, state);
+        return 0;
+    case OPTION_ZONE:
+        placement_parse(options, "zone", argument, state);
+        return 0;
+    case OPTION_REGION:
+        placement_parse(options, "region", argument, state);
+        return 0;
+    case OPTION_VNODES:
+        placement_parse(options, "vnodes", argument, state);
         return 0;
     case 'n':
         options->count = command_parse_number(state, "-n", argument, 1, HENGE_ROUTE_OWNERS_MAX);
@@ -135,17 +165,25 @@ int verb_ring_plan(int argc, char **argv) {
         {"add", 'a', "NAME[:ZONE[:WEIGHT]]", 0, "Add a member", 0},
         {"remove", 'r', "NAME", 0, "Remove a member", 0},
         {"weight", 'w', "NAME=W", 0, "Change a member's weight", 0},
+        {"zone", OPTION_ZONE, "[NAME=]ZONE", 0, "Change the zone of a member, or of all", 0},
+        {"region", OPTION_REGION, "[NAME=]REGION", 0, "Change the region of a member, or of all",
+         0},
+        {"vnodes", OPTION_VNODES, "[NAME=]N", 0, "Change the vnodes of a member, or of all", 0},
         {"count", 'n', "R", 0, "Replicas per key (1 to 8; default 3)", 0},
         {0}};
     static const struct argp argp = {
         .options = list,
         .parser = plan_parse,
-        .doc = "Previews the data movement caused by adding, removing or reweighting members, "
-               "without changing the cluster. The options can be repeated and combined.",
+        .doc =
+            "Previews the data movement caused by adding, removing or reweighting members, "
+            "or by changing their placement, without changing the cluster. The options can be repeated and combined.",
         .children = common_options_child};
     static char name[] = "ring plan";
-    struct plan_options options = {
-        .add = json_array(), .remove = json_array(), .weights = json_array(), .count = 3};
+    struct plan_options options = {.add = json_array(),
+                                   .remove = json_array(),
+                                   .weights = json_array(),
+                                   .placements = json_array(),
+                                   .count = 3};
     argv[0] = name; /* for the usage lines */
     command_parse(&argp, argc, argv, &options);
     json_t *request = command_request("plan");
@@ -153,5 +191,16 @@ int verb_ring_plan(int argc, char **argv) {
     json_put(request, "add", options.add);
     json_put(request, "remove", options.remove);
     json_put(request, "weights", options.weights);
-    return command_ask_and_show(request, PLAN_MS, show_ring_plan);
+    const bool has_placements = json_array_size(options.placements) > 0;
+    json_put(request, "placements", options.placements);
+    json_t *reply = command_ask(request, PLAN_MS);
+    int code = COMMAND_FAILURE;
+    if (reply != NULL && has_placements && !json_flag(reply, "supports_placements")) {
+        fputs("henge: this daemon is too old to preview --zone, --region or --vnodes; upgrade it\n",
+              stderr);
+    } else if (reply != NULL) {
+        code = command_show(reply, show_ring_plan);
+    }
+    json_decref(reply);
+    return code;
 }
