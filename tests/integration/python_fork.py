@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""The Python binding's log thread and a forked child. Each case is a program that runs in a new
-interpreter. bindings.sh runs this."""
+"""The Python binding's log thread, when the process forks or exits. Each case is a program that
+runs in a new interpreter. bindings.sh runs this."""
 import fcntl
 import os
 import subprocess
@@ -74,6 +74,24 @@ os.waitpid(child, 0)
 sys.exit(not is_logging.wait(20))
 """
 
+# This runs before henge is imported, so the function runs after henge's own and that of `logging`.
+LOG_AT_EXIT = """
+import atexit, io
+
+@atexit.register
+def log_slowly():
+    class Stalled(io.RawIOBase):
+        def writable(self):
+            return True
+
+        def write(self, data):
+            time.sleep(30)
+            return len(data)
+    sys.stderr = io.TextIOWrapper(io.BufferedWriter(Stalled()), line_buffering=True)
+    log()
+    time.sleep(0.5)
+"""
+
 
 class Fork(unittest.TestCase):
     def write_to_full_stderr(self, setup, read_until):
@@ -98,14 +116,26 @@ class Fork(unittest.TestCase):
     def test_a_child_inherits_no_lock_of_a_handler(self):
         subprocess.run([sys.executable, "-c", START + SLOW_HANDLER], check=True, timeout=PATIENCE_S)
 
-    def test_under_gevent_a_child_is_silent_and_takes_no_lines(self):
-        patch = "from gevent import monkey; monkey.patch_all()"
+    def test_a_late_line_does_not_abort_the_exit(self):
+        subprocess.run([sys.executable, "-c", LOG_AT_EXIT + START], check=True, timeout=PATIENCE_S)
+
+    def fork_under_gevent(self, arguments):
+        patch = f"from gevent import monkey; monkey.patch_all({arguments})"
         if subprocess.run([DEBIAN_PYTHON, "-c", patch], capture_output=True).returncode != 0:
             self.skipTest("needs python3-gevent")
         done = subprocess.run([DEBIAN_PYTHON, "-c", patch + START + GEVENT], capture_output=True,
                               text=True, timeout=PATIENCE_S)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertNotIn("Traceback", done.stderr)
+
+    def test_under_gevent_a_child_is_silent_and_takes_no_lines(self):
+        self.fork_under_gevent("")
+
+    def test_gevent_may_leave_threads_unpatched(self):
+        self.fork_under_gevent("thread=False")
+
+    def test_gevent_may_leave_sockets_unpatched(self):
+        self.fork_under_gevent("socket=False")
 
 
 if __name__ == "__main__":

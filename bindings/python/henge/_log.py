@@ -3,10 +3,13 @@
 A ctypes callback would make henge's threads wait for the GIL and for slow handlers, and the node
 would be suspected. They write to a socket instead (henge/ffi.h), which a Python thread reads.
 
-That thread must not harm a forked child. It pauses between lines during a fork, because the child
-would inherit a handler's locks. Under gevent it is a greenlet, which lives on in the child.
+That thread must not be inside a handler when the process forks or exits. A child would inherit the
+handler's locks, and an exiting interpreter aborts if it cannot lock sys.stderr. If gevent has
+patched threads, it is a greenlet, which lives on in a child.
 """
+import _socket
 import _thread
+import atexit
 import contextlib
 import ctypes
 import io
@@ -25,6 +28,7 @@ _LEVELS = (logging.ERROR, logging.WARNING, logging.INFO, logging.DEBUG)
 _MESSAGE_BYTES = 1024
 _BUFFER_BYTES = 1 << 20  # the kernel may grant less
 _FLUSH_S = 1.0
+_POLL_S = 0.02
 _FORK_WAIT_S = 5.0  # bounded, because a handler may be waiting for the thread that forks
 
 
@@ -38,17 +42,24 @@ class _RuntimeOptions(ctypes.Structure):
                 ("thread_hooks", c_void_p), ("clock", c_void_p), ("transport", c_void_p)]
 
 
-class _ForkGuard:
-    """Makes forks wait for `lock`, which a log thread holds while it runs the handlers."""
+class _HandlerGuard:
+    """Makes forks and the exit wait for `lock`, which a log thread holds while it runs handlers."""
 
     def __init__(self) -> None:
         # gevent does not patch this type. Greenlets share a thread, so none waits for another.
         self.lock = _thread.RLock()  # type: ignore[attr-defined]
+        self.is_exiting = False
         # `logging` has registered its hooks earlier, so it takes its own lock after this one.
-        os.register_at_fork(before=self._before, after_in_parent=self._in_parent,
+        os.register_at_fork(before=self._acquire, after_in_parent=self._in_parent,
                             after_in_child=self._in_child)
+        atexit.register(self._at_exit)
 
-    def _before(self) -> None:
+    def _at_exit(self) -> None:
+        self.is_exiting = True
+        self._acquire()
+        self._release()
+
+    def _acquire(self) -> None:
         self.lock.acquire(timeout=_FORK_WAIT_S)
 
     def _release(self) -> bool:
@@ -75,12 +86,27 @@ class _ForkGuard:
                     io.BufferedWriter.__init__(buffer, buffer.raw)
 
 
-_fork_guard = _ForkGuard()
+_guard = _HandlerGuard()
+
+
+def _are_threads_greenlets() -> bool:
+    return not isinstance(_thread.start_new_thread, types.BuiltinFunctionType)
+
+
+def _receiver_of(native: _socket.socket) -> _socket.socket:
+    """Returns a socket that suits the log thread. gevent may patch threads, sockets or both."""
+    if not _are_threads_greenlets():
+        native.settimeout(None)  # the application may have set a default
+        return native  # gevent's would work only on the thread that has created it
+    receiver = socket.socket(fileno=native.detach())
+    # A native socket would block all greenlets, so it is polled.
+    receiver.setblocking(not issubclass(socket.socket, _socket.socket))
+    return receiver
 
 
 def _start_without_signals(thread: threading.Thread) -> None:
     """Signals belong to the application's threads, and a new thread inherits this one's mask."""
-    if not isinstance(_thread.start_new_thread, types.BuiltinFunctionType):
+    if _are_threads_greenlets():
         thread.start()  # a greenlet, which shares its mask with all that run meanwhile
         thread.join(0.001)  # lets gevent complete the start, or a child would print a traceback
         return
@@ -98,8 +124,8 @@ class Log:
     def __init__(self) -> None:
         self._logger = logging.getLogger("henge")
         self._pid = os.getpid()
-        self._receiver, sender = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        self._receiver.settimeout(None)  # the application may have set a default
+        receiver, sender = _socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        self._receiver = _receiver_of(receiver)
         sender.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _BUFFER_BYTES)
         self._fd = sender.detach()  # a node that is never closed outlives all Python objects
         level = logging.DEBUG if self._logger.isEnabledFor(logging.DEBUG) else logging.INFO
@@ -111,7 +137,9 @@ class Log:
 
     def _forward(self) -> None:
         while message := self._receive():
-            with _fork_guard.lock:
+            with _guard.lock:
+                if _guard.is_exiting:
+                    continue
                 self._emit(_LEVELS[message[0]], _text(message[1:]))
                 if dropped := _henge.henge_log_take_dropped():
                     self._emit(logging.WARNING, f"{dropped} lines dropped: logging is too slow")
@@ -122,8 +150,14 @@ class Log:
 
     def _receive(self) -> bytes:
         """Returns b"" at the end, and in a child, which must not take its parent's lines."""
-        with contextlib.suppress(OSError):  # a child has closed the socket
-            self._receiver.recv(1, socket.MSG_PEEK)
+        while os.getpid() == self._pid:
+            try:
+                self._receiver.recv(1, socket.MSG_PEEK)
+                break
+            except BlockingIOError:
+                threading.Event().wait(_POLL_S)
+            except OSError:  # a child has closed the socket
+                break
         return self._receiver.recv(_MESSAGE_BYTES) if os.getpid() == self._pid else b""
 
     def _emit(self, level: int, line: str) -> None:
