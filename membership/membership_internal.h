@@ -34,6 +34,7 @@
 #include "membership/protocol/lifecycle/name_conflict.h"
 #include "membership/protocol/lifecycle/partition_healing.h"
 #include "membership/protocol/lifecycle/place.h"
+#include "membership/protocol/lifecycle/predecessors.h"
 #include "membership/protocol/liveness/refutation.h"
 #include "membership/protocol/lifecycle/resumption.h"
 #include "membership/protocol/partitions/absence.h"
@@ -82,6 +83,7 @@ struct membership {
     struct leave leave;
     struct load_shedding load_shedding;
     struct name_conflict name_conflict;
+    struct predecessors predecessors;
     struct owners *owners;
     struct partition_healing partition_healing;
     struct ring_place place;
@@ -120,6 +122,8 @@ void membership_forget(struct membership *membership, uint32_t slot);
 
 /* returns.c */
 
+/* The history of this node's side, or NULL while it is still learning it. */
+const struct side_history *membership_known_side(const struct membership *membership);
 /* Reacts to a merge in which another member died, returned or was discovered. */
 void returns_react(struct membership *membership, uint32_t slot,
                    const struct member_transition *transition);

@@ -170,6 +170,10 @@ static void receive_join(struct membership *membership, struct incoming_message 
                 .outcome == MERGE_REFUSED) {
         join_request_refuse(state, &request);
     }
+    if (request.is_admitted) {
+        request.reply.predecessor = (uint8_t)predecessors_fate(
+            &membership->predecessors, state, membership_known_side(membership), &request.joiner);
+    }
     request.reply.has_join_burst = lazy_push_is_holding(&membership->lazy_push);
     if (request.reply.has_join_burst) {
         pause_for_burst(membership, table_size(&state->table));
@@ -242,6 +246,7 @@ static void receive_join_reply(struct membership *membership, struct incoming_me
         }
         return;
     }
+    succession_seed_reported(&membership->name_conflict.succession, state, reply.predecessor);
     if (reply.held_kind == HELD_SAME_BOOT && reply.held.status != HENGE_ALIVE) {
         struct update held = {.name_hash = state->name_hash, .liveness = reply.held};
         (void)membership_apply_to_self(membership, &held, NULL, incoming);

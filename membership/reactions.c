@@ -91,6 +91,8 @@ static void react_to_change(struct membership *membership, const struct merge_ca
         return;
     }
     returns_react(membership, result->slot, transition);
+    predecessors_follow(&membership->predecessors, state, membership_known_side(membership),
+                        cause->update->name_hash, transition);
     const bool is_from_peer = cause->origin == MERGE_GOSSIP || cause->origin == MERGE_SYNC;
     if (is_from_peer && transition->after.status == HENGE_SUSPECT &&
         !membership->refutation.is_suspected) {

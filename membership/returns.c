@@ -7,6 +7,10 @@
 #include "membership/state/owner_list.h"
 #include "membership/state/suspicion.h"
 
+const struct side_history *membership_known_side(const struct membership *membership) {
+    return owners_are_settling(membership->owners) ? NULL : owners_side_history(membership->owners);
+}
+
 /* True if the member's process has been running without this node knowing, unlike one that has just
  * restarted. Clock skew can only cause a needless notice, or omit one for a short absence. */
 static bool has_run_for(const struct node_state *state, const struct member *member,

@@ -75,7 +75,7 @@ bool wire_join_get(struct bytes_reader *reader, struct wire_join *join_out);
  *
  *     u8   result
  *     u8   bits 0..1 held kind; bit 2: the token choices of the one held follow below;
- *          bit 3: a join burst is in progress
+ *          bit 3: a join burst is in progress; bits 4..5: the fate of the joiner's predecessor
  *     u8   1: the updates are the whole table
  *     u32  request id
  *     13   liveness held: u64 generation, u32 version, u8 status
@@ -95,9 +95,17 @@ enum join_result {
 /* A tombstone counts as HELD_OTHER_BOOT. */
 enum held_kind { HELD_NOTHING = 0, HELD_OTHER_BOOT, HELD_SAME_BOOT };
 
+/* What became of the process that had a joiner's name before it: predecessors.h. */
+enum predecessor_fate {
+    PREDECESSOR_UNKNOWN = 0, /* there may have been none */
+    PREDECESSOR_MAY_RUN,
+    PREDECESSOR_ENDED /* the majority's side considered it dead, or saw it leave or be evicted */
+};
+
 struct wire_join_reply {
     uint8_t result;      /* enum join_result; unknown values are rejections */
     uint8_t held_kind;   /* enum held_kind: what the seed knew under this name before */
+    uint8_t predecessor; /* enum predecessor_fate */
     uint8_t is_complete; /* otherwise the joiner pulls the table over a stream */
     bool has_join_burst; /* the seed is batching new members: lazy_push.h */
     uint32_t request_id;

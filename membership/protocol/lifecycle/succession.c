@@ -22,6 +22,18 @@ void succession_note_predecessor(struct succession *succession, const struct nod
     }
 }
 
+void succession_seed_reported(struct succession *succession, const struct node_state *state,
+                              enum predecessor_fate fate) {
+    /* The seed no longer knows the predecessor's generation, so the lowest stands in for it. */
+    if (fate != PREDECESSOR_UNKNOWN) {
+        succession_note_predecessor(succession, state,
+                                    (struct liveness){1, 0, .status = HENGE_ALIVE}, NULL);
+    }
+    if (fate == PREDECESSOR_ENDED && succession->term == 0 && !state->settings.verifies_members) {
+        succession->term = member_generation(member_own(state));
+    }
+}
+
 void succession_contested(struct succession *succession, const struct node_state *state) {
     succession->predecessor.status = HENGE_ALIVE;
     succession->since_ns = state->now_ns;

@@ -1,9 +1,11 @@
 /* succession.h - whether the cluster has accepted this process in place of an earlier one with the
  * same name. Such a *successor* keeps the name if the earlier process returns (name_conflict.h).
  *
- * A process that has heard of a predecessor becomes its successor once it has had a majority for a
- * while. That takes a few periods if the predecessor is known to have ended, which is as long as a
- * new process needs to learn its side. Otherwise it takes as long as declaring a member dead.
+ * A process is a successor from its join on if a seed on the majority's side reports that the
+ * predecessor has ended (predecessors.h). Without such a witness, it becomes one once it has had a
+ * majority for a while. That takes a few periods if the predecessor is known to have ended, which
+ * is as long as a new process needs to learn its side. Otherwise it takes as long as declaring a
+ * member dead.
  *
  * The majority must not depend on this process's own vote, unless the predecessor has left or was
  * evicted. A duplicate on a minority's side would otherwise turn it into a majority.
@@ -16,6 +18,7 @@
 
 #include "membership/rules/verdict.h"
 #include "membership/state/node_state.h"
+#include "membership/wire/wire.h"
 
 struct succession {
     struct liveness predecessor; /* the latest that is known; its generation is 0 if none is */
@@ -27,6 +30,9 @@ struct succession {
  * that process's, or NULL if unknown. */
 void succession_note_predecessor(struct succession *succession, const struct node_state *state,
                                  struct liveness predecessor, const struct henge_address *address);
+/* A seed has accepted this process's current generation. */
+void succession_seed_reported(struct succession *succession, const struct node_state *state,
+                              enum predecessor_fate fate);
 /* Another process may be using the name now, so the wait starts again. */
 void succession_contested(struct succession *succession, const struct node_state *state);
 /* The cluster may have gone on without this process, which has to earn a new term. */

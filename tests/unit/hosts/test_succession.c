@@ -12,7 +12,12 @@ enum { OLD = 1, NEW = 8, NEWER = 9 };
 
 static unsigned far_side; /* a bit for each host beyond the partition */
 
+static uint64_t deaf_until_ms; /* NEW receives nothing before then */
+
 static bool passes(struct host_datagram *datagram) {
+    if (datagram->to == NEW && hosts_now_ms() < deaf_until_ms) {
+        return false;
+    }
     return (far_side >> datagram->from & 1) == (far_side >> datagram->to & 1);
 }
 
@@ -98,6 +103,36 @@ Test(succession, a_replacement_keeps_the_name) {
     heal_and_expect(NEW, OLD);
 }
 
+static void replace_just_before_the_heal(uint64_t deaf_ms) {
+    form(5);
+    partition(1U << OLD, DEATH);
+    deaf_until_ms = hosts_now_ms() + deaf_ms;
+    boot(NEW, 0);
+    heal_and_expect(NEW, OLD);
+}
+
+Test(succession, a_replacement_keeps_the_name_from_its_join_on) {
+    replace_just_before_the_heal(0);
+}
+
+Test(succession, a_replacement_that_awaits_its_data_keeps_the_name_from_its_join_on) {
+    hosts[NEW].config.ring_await_data = 1;
+    replace_just_before_the_heal(0);
+}
+
+Test(succession, a_replacement_keeps_the_name_if_its_first_join_reply_is_lost) {
+    replace_just_before_the_heal(200);
+}
+
+Test(succession, an_early_replacement_keeps_the_name_if_its_first_join_reply_is_lost) {
+    form(5);
+    partition(1U << OLD, SECOND);
+    deaf_until_ms = hosts_now_ms() + 200;
+    boot(NEW, 0);
+    hosts_run(DEATH);
+    heal_and_expect(NEW, OLD);
+}
+
 Test(succession, a_replacement_keeps_the_name_among_three_members_of_a_cache) {
     for (int i = 0; i < HOSTS_MAX; i++) {
         hosts[i].config.ring_policy = HENGE_RING_POLICY_CACHE;
@@ -165,18 +200,22 @@ Test(succession, a_duplicate_that_starts_during_a_short_partition_yields) {
     heal_and_expect(OLD, NEW);
 }
 
-static void duplicate_in_minority(int members, unsigned minority) {
+static void duplicate_in_minority(int members, unsigned minority, uint64_t until_heal_ms) {
     form(members);
     partition(minority | 1U << NEW, DEATH);
     boot(NEW, members - 1);
-    hosts_run(2 * DEATH);
+    hosts_run(until_heal_ms);
     heal_and_expect(OLD, NEW);
 }
 
 Test(succession, a_duplicate_on_a_minority_side_yields) {
-    duplicate_in_minority(5, 1U << 4);
+    duplicate_in_minority(5, 1U << 4, 2 * DEATH);
 }
 
 Test(succession, a_duplicate_yields_even_if_its_vote_would_make_a_majority) {
-    duplicate_in_minority(5, 1U << 3 | 1U << 4);
+    duplicate_in_minority(5, 1U << 3 | 1U << 4, 2 * DEATH);
+}
+
+Test(succession, a_duplicate_that_joins_a_minority_just_before_the_heal_yields) {
+    duplicate_in_minority(5, 1U << 3 | 1U << 4, 0);
 }
