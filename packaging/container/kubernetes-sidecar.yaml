@@ -64,12 +64,22 @@ spec:
             - sh
             - -c
             - |
-              case ${USE_ZONES:-yes}/$HENGE_ZONE in
-                yes/?*) ;;
-                no/*) unset HENGE_ZONE ;;
-                yes/) echo "this pod has no zone: label its node, or set USE_ZONES=no in henge-settings" >&2; exit 2 ;;
+              # The first of these decides: USE_ZONES, this pod's earlier choice, a running pod, the node's label.
+              choice=${USE_ZONES:-$(cat /var/lib/henge/use-zones 2>/dev/null)}
+              ask='exec 3<>/dev/tcp/$0/7980 && printf "GET /api/info HTTP/1.0\r\n\r\n" >&3 && cat <&3'
+              [ -n "$choice" ] || for pod in $(getent ahosts henge | sed -n 's/ *STREAM.*//p' | sed 8q); do
+                case $(timeout 2 bash -c "$ask" "$pod" 2>/dev/null | sed 's, ,,g') in
+                  *'"zone":""'*) choice=no; break ;;
+                  *'"zone":"'*) choice=yes; break ;;
+                esac
+              done
+              case $choice/$HENGE_ZONE in
+                yes/?* | /?*) choice=yes ;;
+                no/* | /) choice=no; unset HENGE_ZONE ;;
+                yes/) echo "this cluster uses zones, but this pod has none: label its node, and delete the pod" >&2; exit 2 ;;
                 *) echo "USE_ZONES must be yes or no" >&2; exit 2 ;;
               esac
+              grep -qsx $choice /var/lib/henge/use-zones || echo $choice >/var/lib/henge/use-zones
               exec /entrypoint "$@"
             - sh
           args: [--join, "henge:7946", --http, "0.0.0.0:7980", --ring-policy, storage, --health-serving, "no"]

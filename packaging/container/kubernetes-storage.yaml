@@ -11,9 +11,9 @@
 # kubernetes-sidecar.yaml adds a server to the pod. Its health check runs as henged's user (runAsUser: 7946), and
 # calls `henge report-check --ttl 15` far more often than that.
 #
-# Pods get their node's zone from Kubernetes 1.35 on, and refuse to start without one. For a cluster without zones,
-# add --from-literal=USE_ZONES=no to henge-settings, and keep it. Two copies of a key can then be on one machine,
-# because spreading the pods over machines is only a preference.
+# Pods get their node's zone from Kubernetes 1.35 on. A cluster keeps running with zones or without them, as it first
+# started, unless you set USE_ZONES=yes or no in henge-settings. Without zones, two copies of a key can be on one
+# machine, because spreading the pods over machines is only a preference.
 #
 # A rolling update waits for each new pod, but not for a pod that was already down. So before you start one, run:
 #
@@ -79,12 +79,22 @@ spec:
             - sh
             - -c
             - |
-              case ${USE_ZONES:-yes}/$HENGE_ZONE in
-                yes/?*) ;;
-                no/*) unset HENGE_ZONE ;;
-                yes/) echo "this pod has no zone: label its node, or set USE_ZONES=no in henge-settings" >&2; exit 2 ;;
+              # The first of these decides: USE_ZONES, this pod's earlier choice, a running pod, the node's label.
+              choice=${USE_ZONES:-$(cat /var/lib/henge/use-zones 2>/dev/null)}
+              ask='exec 3<>/dev/tcp/$0/7980 && printf "GET /api/info HTTP/1.0\r\n\r\n" >&3 && cat <&3'
+              [ -n "$choice" ] || for pod in $(getent ahosts henge | sed -n 's/ *STREAM.*//p' | sed 8q); do
+                case $(timeout 2 bash -c "$ask" "$pod" 2>/dev/null | sed 's, ,,g') in
+                  *'"zone":""'*) choice=no; break ;;
+                  *'"zone":"'*) choice=yes; break ;;
+                esac
+              done
+              case $choice/$HENGE_ZONE in
+                yes/?* | /?*) choice=yes ;;
+                no/* | /) choice=no; unset HENGE_ZONE ;;
+                yes/) echo "this cluster uses zones, but this pod has none: label its node, and delete the pod" >&2; exit 2 ;;
                 *) echo "USE_ZONES must be yes or no" >&2; exit 2 ;;
               esac
+              grep -qsx $choice /var/lib/henge/use-zones || echo $choice >/var/lib/henge/use-zones
               exec /entrypoint "$@"
             - sh
           args: [--join, "henge:7946", --http, "0.0.0.0:7980", --ring-policy, storage]

@@ -171,18 +171,33 @@ def kubernetes_sidecar(project, path):
     pod.await_handler(probe)
 
 
+def zone_of(pod):
+    pod.await_success("henge", "info")
+    return json.loads(pod.execute("henge", "info", "--json").stdout)["zone"]
+
+
 def kubernetes_zones(project, path, name):
-    """A pod has a zone unless the operator has said no, and is unready without a majority."""
+    """A cluster that has started without zones gets none, and a pod needs a majority."""
     create_key(project, name)
-    *_, missing, mistyped, unwanted = kubernetes_pods(project, path)
-    assert "no_majority" in unwanted.spec["readinessProbe"]["httpGet"]["path"]
-    missing.environment["HENGE_ZONE"] = ""
-    fails(missing, 2, "set USE_ZONES=no")
+    *_, first, added, mistyped = kubernetes_pods(project, path)
+    assert "no_majority" in first.spec["readinessProbe"]["httpGet"]["path"]
     mistyped.environment["USE_ZONES"] = "false"
     fails(mistyped, 2, "must be yes or no")
-    unwanted.environment["USE_ZONES"] = "no"
-    unwanted.start().await_success("henge", "info")
-    assert json.loads(unwanted.execute("henge", "info", "--json").stdout)["zone"] == ""
+    first.environment["HENGE_ZONE"] = ""
+    first.start().await_handler(first.spec["livenessProbe"])
+    assert zone_of(added.start()) == ""
+    added.terminate()
+    first.terminate()
+    assert zone_of(added.start()) == ""
+
+
+def kubernetes_lost_zone(project, path, name):
+    """A pod without a zone does not join a cluster that has them."""
+    create_key(project, name)
+    *_, first, added = kubernetes_pods(project, path)
+    first.start().await_handler(first.spec["livenessProbe"])
+    added.environment["HENGE_ZONE"] = ""
+    fails(added, 2, "label its node")
 
 
 SCENARIOS = [
@@ -198,6 +213,7 @@ SCENARIOS = [
     *((kubernetes_zones, DAEMON / f"kubernetes-{each}.yaml", "henge")
       for each in ("storage", "sidecar", "managed")),
     (kubernetes_zones, DEPLOY / "kubernetes.yaml", "kv"),
+    (kubernetes_lost_zone, DAEMON / "kubernetes-storage.yaml", "henge"),
     (kubernetes, DAEMON / "kubernetes-managed.yaml", "henge", 5),
     (kubernetes, DEPLOY / "kubernetes.yaml", "kv", 6),
 ]
