@@ -52,7 +52,8 @@ static bool is_confirmation_urgent(const struct owners *owners) {
     enum { VOTERS_PER_CHANGE = 8 };
     const struct node_state *state = owners->state;
     const uint32_t voters = head_count_total(state->owners->groups[GROUP_VOTERS]);
-    const uint32_t changes = owner_list_newcomers(state->owners) + owners->replacements.substitutes;
+    const uint32_t changes =
+        owner_list_newcomers(state->owners) + replacements_pending(&owners->replacements);
     return voters <= min_of(VOTERS_PER_CHANGE * changes, (uint32_t)QUORUM_CHECK_SAMPLE) &&
            own_side_among_voters(&owners->side, state) == SIDE_MAJORITY;
 }

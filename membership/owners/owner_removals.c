@@ -9,6 +9,7 @@
 
 struct kept_owners {
     uint32_t count;
+    uint32_t vacant;    /* those without a substitute */
     uint64_t oldest_ns; /* the age of the first death */
 };
 
@@ -21,6 +22,7 @@ static struct kept_owners count_kept(const struct node_state *state) {
     for (uint32_t index = 0, slot; (slot = dead_owners_next(state, &index)) != NO_SLOT;) {
         if (!member_at(state, slot)->is_removed) {
             kept.count++;
+            kept.vacant += !dead_owner_is_replaced(state, slot);
             kept.oldest_ns = max_of(kept.oldest_ns, age_of(state, slot));
         }
     }
@@ -93,8 +95,8 @@ void owner_removals_step(struct owner_removals *removals, struct node_state *sta
     const uint64_t delay_ns = state->settings.removal_delay_ns;
     const struct kept_owners kept = count_kept(state);
     const struct head_count live = state->owners->groups[GROUP_OWNERS];
-    const uint32_t owners = live.alive + live.suspect + kept.count;
-    const bool is_outage = are_too_many_down(kept.count, owners) && !MUTANT(REMOVALS_UNBOUNDED);
+    const uint32_t owners = live.alive + live.suspect + kept.vacant;
+    const bool is_outage = are_too_many_down(kept.vacant, owners) && !MUTANT(REMOVALS_UNBOUNDED);
     removals->outage_ns = is_outage ? state->now_ns : removals->outage_ns;
     majority_ns = MUTANT(REMOVED_IN_MINORITY) ? 0 : majority_ns;
     if (kept.count == 0 || kept.oldest_ns < delay_ns) {
@@ -108,7 +110,7 @@ void owner_removals_step(struct owner_removals *removals, struct node_state *sta
         const bool may_remove =
             state->now_ns - max_of(majority_ns, removals->outage_ns) >= delay_ns &&
             state->table.slots[0].owns_keys &&
-            !are_too_many_down(kept.count + live.suspect, owners);
+            !are_too_many_down(kept.vacant + live.suspect, owners);
         const bool is_forced = MUTANT(REMOVED_IN_MINORITY) || MUTANT(REMOVALS_UNBOUNDED);
         carry_out(removals, state, may_remove || is_forced, remove, context);
     }

@@ -6,7 +6,7 @@
  *
  *   - the member has been dead,
  *   - this node has had a majority, and
- *   - at most a quarter of the ring's owners have been dead.
+ *   - at most a quarter of the ring's owners have been dead, not counting replaced ones.
  *
  * So the delay starts again when an outage ends, which gives its last members time to return.
  * removal_plan.h then decides how many can go. Gossip thread only. */

@@ -58,6 +58,7 @@ void owners_destroy(struct owners *owners) {
     const struct node_state *state = owners->state;
     own_side_deinit(&owners->side, state);
     owner_sync_deinit(&owners->sync, state);
+    replacements_reset(&owners->replacements, state);
     missing_deinit(&owners->list.missing);
     memory_release(state->memory, owners, sizeof(*owners), HENGE_MEMORY_MEMBER);
 }
@@ -138,7 +139,7 @@ void owners_source_changed(struct owners *owners, bool is_placed) {
     } else {
         owner_list_propose_undated(list, state);
     }
-    owners->replacements = (struct replacements){0};
+    replacements_reset(&owners->replacements, state);
     own_side_update(&owners->side, state);
 }
 

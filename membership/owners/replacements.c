@@ -1,5 +1,6 @@
-/* membership/owners/replacements.c - see replacements.h. */
+/* replacements.c - see replacements.h. */
 #include "membership/owners/replacements.h"
+#include "base/hash.h"
 #include "base/min_max.h"
 #include "base/mutant.h"
 #include "membership/state/forgetting.h"
@@ -11,86 +12,168 @@ enum { SENIORITY_MIN_MS = 10000 };
 /* For this long, the last survivor may only be restarting. */
 enum { REBOOT_PERIODS = 60 };
 
-static void drop_spare(struct replacements *replacements) {
-    replacements->spare_slot = 0;
-    replacements->spare_generation = 0;
+void replacements_reset(struct replacements *replacements, const struct node_state *state) {
+    memory_release(state->memory, replacements->roles,
+                   replacements->capacity * sizeof(*replacements->roles), HENGE_MEMORY_MEMBER);
+    *replacements = (struct replacements){0};
 }
 
-static void note_arrival(struct replacements *replacements, const struct node_state *state,
-                         uint32_t slot) {
-    if (replacements->substitutes < state->owners->vacancies && !MUTANT(LATE_SUCCESSOR_IGNORED)) {
-        replacements->substitutes++;
-    } else if (!MUTANT(EARLY_SUCCESSOR_IGNORED)) {
-        replacements->spare_slot = slot;
-        replacements->spare_generation = member_at(state, slot)->record->generation;
-        replacements->spare_ns = state->now_ns;
+uint32_t replacements_pending(const struct replacements *replacements) {
+    uint32_t substitutes = 0;
+    for (uint32_t i = 0; i < replacements->count; i++) {
+        substitutes += replacements->roles[i].substitutes;
     }
+    return substitutes;
 }
 
-static void note_death(struct replacements *replacements, struct owner_list *list,
-                       struct node_state *state, uint32_t slot) {
-    /* A spare that is lost along with an owner replaces nothing, whichever dies first. */
-    if (slot == replacements->spare_slot) {
-        replacements->substitutes -=
-            replacements->spare_generation == 0 && replacements->substitutes > 0;
-        drop_spare(replacements);
-        return;
+static struct succession *find_role(const struct replacements *replacements, uint64_t role_hash) {
+    for (uint32_t i = 0; i < replacements->count; i++) {
+        if (replacements->roles[i].role_hash == role_hash) {
+            return &replacements->roles[i];
+        }
     }
-    const struct record *record = member_at(state, slot)->record;
-    const bool has_spare =
-        replacements->spare_generation >= record->generation + SENIORITY_MIN_MS &&
-        state->now_ns - replacements->spare_ns <= OVERLAP_MAX_NS;
-    if (has_spare || MUTANT(REPLACED_WITHOUT_SUCCESSOR)) {
-        replacements->substitutes++;
-        replacements->spare_generation = 0;
-        owner_list_propose(list, state);
-    }
+    return NULL;
 }
 
-void replacements_follow(struct replacements *replacements, struct owner_list *list,
-                         struct node_state *state, const struct member_change *change,
-                         bool is_new_name) {
-    if (state->owners->is_placed) {
-        return;
+static bool is_spare_recent(const struct succession *role, const struct node_state *state) {
+    return role->spare_slot != 0 && state->now_ns - role->spare_ns <= OVERLAP_MAX_NS;
+}
+
+/* Returns NULL if out of memory, in which case the dead owner keeps counting. */
+static struct succession *find_or_add_role(struct replacements *replacements,
+                                           const struct node_state *state, uint64_t role_hash) {
+    struct succession *role = find_role(replacements, role_hash);
+    if (role != NULL) {
+        return role;
     }
-    const struct record *record = member_at(state, change->slot)->record;
-    const bool was_live = !change->is_new && change->before_status < HENGE_DEAD;
-    const bool was_owner =
-        was_live &&
-        record_has_weight(change->before_record != NULL ? change->before_record : record);
-    const bool is_owner = change->status != HENGE_LEFT && record_has_weight(record);
-    const bool is_newcomer =
-        (is_new_name || was_live) && !state->table.slots[change->slot].is_confirmed;
-    /* A substitute is not needed for a member that has returned or was evicted. */
-    replacements->substitutes = min_of(replacements->substitutes, state->owners->vacancies);
-    if (was_owner && !is_owner) {
-        drop_spare(replacements); /* it has replaced this owner, which withdrew */
-    } else if (was_owner && change->status == HENGE_DEAD) {
-        note_death(replacements, list, state, change->slot);
-    } else if (!was_owner && is_owner && change->status < HENGE_DEAD &&
-               (is_newcomer || MUTANT(REPLACED_BY_RESTART))) {
-        note_arrival(replacements, state, change->slot);
+    uint32_t index = 0;
+    while (index < replacements->count && (replacements->roles[index].substitutes > 0 ||
+                                           is_spare_recent(&replacements->roles[index], state))) {
+        index++;
     }
+    if (index == replacements->count &&
+        !memory_grow_array(state->memory, &replacements->roles, &replacements->capacity,
+                           replacements->count, state->settings.members_max, sizeof(*role),
+                           HENGE_MEMORY_MEMBER)) {
+        return NULL;
+    }
+    replacements->count += index == replacements->count;
+    replacements->roles[index] = (struct succession){.role_hash = role_hash};
+    return &replacements->roles[index];
+}
+
+static void drop_spare(struct succession *role) {
+    role->spare_slot = 0;
+    role->spare_generation = 0;
 }
 
 static bool is_vacancy(const struct missing_member *entry) {
     return entry->kind != MISSING_LEFT && entry->has_weight && !entry->is_replaced;
 }
 
-static void replace(struct replacements *replacements, struct owner_list *list,
-                    struct node_state *state, struct missing_member *entry) {
+/* A saved list may not name the roles. Any substitute then replaces its members. */
+static bool is_vacancy_in(const struct missing_member *entry, const struct succession *role) {
+    return is_vacancy(entry) && (entry->role_hash == role->role_hash || entry->role_hash == 0);
+}
+
+/* Stops counting at `max`. */
+static uint32_t count_vacancies(const struct owner_list *list, const struct succession *role,
+                                uint32_t max) {
+    uint32_t count = 0;
+    const struct missing_member *entry;
+    for (uint32_t index = 0; count < min_of(max, list->vacancies) &&
+                             (entry = missing_next(&list->missing, &index)) != NULL;) {
+        count += is_vacancy_in(entry, role);
+    }
+    return count;
+}
+
+static void note_arrival(struct succession *role, const struct node_state *state, uint32_t slot) {
+    if (count_vacancies(state->owners, role, role->substitutes + 1) > role->substitutes &&
+        !MUTANT(LATE_SUCCESSOR_IGNORED)) {
+        role->substitutes++;
+    } else if (!MUTANT(EARLY_SUCCESSOR_IGNORED)) {
+        role->spare_slot = slot;
+        role->spare_generation = member_at(state, slot)->record->generation;
+        role->spare_ns = state->now_ns;
+    }
+}
+
+static void note_death(struct succession *role, struct owner_list *list, struct node_state *state,
+                       uint32_t slot) {
+    /* A spare that is lost along with an owner replaces nothing, whichever dies first. */
+    if (slot == role->spare_slot) {
+        role->substitutes -= role->spare_generation == 0 && role->substitutes > 0;
+        drop_spare(role);
+        return;
+    }
+    const struct record *record = member_at(state, slot)->record;
+    const bool has_spare = role->spare_generation >= record->generation + SENIORITY_MIN_MS &&
+                           is_spare_recent(role, state);
+    if (has_spare || MUTANT(REPLACED_WITHOUT_SUCCESSOR)) {
+        role->substitutes++;
+        role->spare_generation = 0;
+        owner_list_propose(list, state);
+    }
+}
+
+static uint64_t role_hash_of(const struct record *record) {
+    return hash64_text(record_role(record));
+}
+
+void replacements_follow(struct replacements *replacements, struct owner_list *list,
+                         struct node_state *state, const struct member_change *change,
+                         bool is_new_name) {
+    if (list->is_placed) {
+        return;
+    }
+    const struct record *record = member_at(state, change->slot)->record;
+    const struct record *before = change->before_record != NULL ? change->before_record : record;
+    const bool was_live = !change->is_new && change->before_status < HENGE_DEAD;
+    const bool was_owner = was_live && record_has_weight(before);
+    const bool is_owner = change->status != HENGE_LEFT && record_has_weight(record);
+    const bool is_newcomer =
+        (is_new_name || was_live) && !state->table.slots[change->slot].is_confirmed;
+    /* A substitute is not needed for a member that has returned or was evicted. */
+    for (uint32_t i = 0; i < replacements->count; i++) {
+        struct succession *role = &replacements->roles[i];
+        role->substitutes = count_vacancies(list, role, role->substitutes);
+    }
+    struct succession *role;
+    if (was_owner && !is_owner) {
+        if ((role = find_role(replacements, role_hash_of(before))) != NULL) {
+            drop_spare(role); /* it has replaced this owner, which withdrew */
+        }
+    } else if (was_owner && change->status == HENGE_DEAD) {
+        if ((role = find_or_add_role(replacements, state, role_hash_of(record))) != NULL) {
+            note_death(role, list, state, change->slot);
+        }
+    } else if (!was_owner && is_owner && change->status < HENGE_DEAD &&
+               (is_newcomer || MUTANT(REPLACED_BY_RESTART))) {
+        if ((role = find_or_add_role(replacements, state, role_hash_of(record))) != NULL) {
+            note_arrival(role, state, change->slot);
+        }
+    }
+}
+
+/* `role` is that of the substitute, or NULL if this node has not seen one. */
+static void replace(struct succession *role, struct owner_list *list, struct node_state *state,
+                    struct missing_member *entry) {
     struct missing_member replaced = *entry;
     replaced.is_replaced = true;
     owner_list_update(list, state, entry, &replaced);
-    replacements->substitutes -= replacements->substitutes > 0;
+    if (role != NULL) {
+        role->substitutes--;
+    }
 }
 
 /* Nodes adopt each other's replacements, so all must choose the same member. They may have seen the
  * deaths in different orders. */
-static struct missing_member *first_vacancy(const struct missing *missing, uint64_t before_ns) {
+static struct missing_member *first_vacancy(const struct missing *missing,
+                                            const struct succession *role, uint64_t before_ns) {
     struct missing_member *first = NULL, *entry;
     for (uint32_t index = 0; (entry = missing_next(missing, &index)) != NULL;) {
-        if (is_vacancy(entry) && entry->noted_ns <= before_ns &&
+        if (is_vacancy_in(entry, role) && entry->noted_ns <= before_ns &&
             (first == NULL || entry->id.name_hash < first->id.name_hash)) {
             first = entry;
         }
@@ -100,25 +183,34 @@ static struct missing_member *first_vacancy(const struct missing *missing, uint6
 
 void replacements_confirm(struct replacements *replacements, struct owner_list *list,
                           struct node_state *state, uint64_t before_ns) {
-    struct missing_member *entry;
-    while (replacements->substitutes > 0 &&
-           (entry = first_vacancy(&state->owners->missing, before_ns)) != NULL) {
-        replace(replacements, list, state, entry);
-    }
-    if (before_ns >= state->owners->last_proposal_ns) {
-        replacements->substitutes = 0;
-    }
-    if (replacements->substitutes == 0 && replacements->spare_generation == 0) {
-        drop_spare(replacements);
+    for (uint32_t i = 0; i < replacements->count; i++) {
+        struct succession *role = &replacements->roles[i];
+        struct missing_member *entry;
+        while (role->substitutes > 0 &&
+               (entry = first_vacancy(&list->missing, role, before_ns)) != NULL) {
+            replace(role, list, state, entry);
+        }
+        if (before_ns >= list->last_proposal_ns) {
+            role->substitutes = 0;
+        }
+        if (role->substitutes == 0 && role->spare_generation == 0) {
+            drop_spare(role);
+        }
     }
 }
 
 void replacements_adopt(struct replacements *replacements, struct owner_list *list,
                         struct node_state *state, const struct dead_member_id *id) {
-    struct missing_member *entry = missing_find(&state->owners->missing, id->name_hash);
-    if (entry != NULL && is_vacancy(entry) && entry->id.generation <= id->generation) {
-        replace(replacements, list, state, entry);
+    struct missing_member *entry = missing_find(&list->missing, id->name_hash);
+    if (entry == NULL || !is_vacancy(entry) || entry->id.generation > id->generation) {
+        return;
     }
+    struct succession *role = NULL;
+    for (uint32_t i = 0; i < replacements->count && role == NULL; i++) {
+        struct succession *candidate = &replacements->roles[i];
+        role = candidate->substitutes > 0 && is_vacancy_in(entry, candidate) ? candidate : NULL;
+    }
+    replace(role, list, state, entry);
 }
 
 static bool is_in_ring(const struct node_state *state, const struct missing_member *entry) {
@@ -180,7 +272,8 @@ void replacements_start_over(struct replacements *replacements, struct owner_lis
     struct missing_member *entry;
     for (uint32_t index = 0; (entry = missing_next(&state->owners->missing, &index)) != NULL;) {
         if (entry->is_confirmed) {
-            replace(replacements, list, state, entry);
+            replace(NULL, list, state, entry);
         }
     }
+    replacements_reset(replacements, state);
 }

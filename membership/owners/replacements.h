@@ -1,23 +1,35 @@
-/* membership/owners/replacements.h - takes the dead owners of a gossip ring off the list of owners
- * (owner_list.h) once other members have taken their place.
+/* replacements.h - takes the dead owners of a gossip ring off the list of owners once other members
+ * have taken their place.
  *
- * Time cannot tell a crash from a partition, so it takes a *substitute*: an owner that joins under
- * a new name while another is dead, or shortly before it dies. Each substitute replaces one owner,
- * when the list is next confirmed. Replacing therefore keeps a majority, but never creates one. The
- * dead member loses its vote then, and stops being an owner once it has left the ring. It is
- * not evicted, and is a newcomer if it returns. */
+ * Time cannot tell a crash from a partition, so it takes a *substitute*: an owner of the same role
+ * that joins under a new name while another is dead, or shortly before it dies. Each substitute
+ * replaces one owner, when the list is next confirmed. Replacing therefore keeps a majority, but
+ * never creates one. The dead member loses its vote then, and stops being an owner once it has left
+ * the ring. It is not evicted, and is a newcomer if it returns. */
 #ifndef MEMBERSHIP_OWNERS_REPLACEMENTS_H
 #define MEMBERSHIP_OWNERS_REPLACEMENTS_H
 
 #include "membership/owners/list_changes.h"
 
-struct replacements {
+/* The state of one role. */
+struct succession {
+    uint64_t role_hash;
     uint32_t substitutes; /* new owners that have not replaced a dead one yet */
     /* The last owner that joined while none was missing. Its generation is 0 once it has become a
      * substitute, and its slot is 0 once that is confirmed. */
     uint32_t spare_slot;
     uint64_t spare_generation, spare_ns;
 };
+
+struct replacements {
+    struct succession *roles;
+    uint32_t count, capacity;
+};
+
+/* Forgets all substitutes and spares, and releases the memory. */
+void replacements_reset(struct replacements *replacements, const struct node_state *state);
+/* The substitutes of all roles. */
+uint32_t replacements_pending(const struct replacements *replacements);
 
 /* Call this after owner_list_follow. `is_new_name` is set if nothing was known under that name. */
 void replacements_follow(struct replacements *replacements, struct owner_list *list,

@@ -225,6 +225,33 @@ Test(ownership, a_replacement_lifts_the_bound) {
     expect_rings(all(), all() & ~0x024U);
 }
 
+Test(ownership, replaced_owners_are_no_outage_however_quickly_they_follow_each_other) {
+    form(4, 1);
+    for (int old = 0; old < 4; old++) {
+        strcpy(hosts[count].config.zone, "z0");
+        boot(count++, old);
+        hosts_run(2 * SECOND);
+        host_stop(old);
+        hosts_run(8 * SECOND);
+    }
+    expect_rings(all(), all());
+    hosts_run(DEATH + 2 * DELAY);
+    expect_rings(all(), 0xf0);
+}
+
+Test(ownership, a_member_of_another_role_replaces_no_owner) {
+    form(12, 3);
+    crash(0x024);
+    hosts_run(DEATH + DELAY);
+    const unsigned ring = ring_of(0);
+    set(count, "role", "web");
+    set(count, "zone", "z2");
+    boot(count++, 0);
+    hosts_run(DEATH + DELAY);
+    cr_assert_eq(ring_of(0), ring | 1U << 12);
+    cr_assert(has(0, "removals_withheld"));
+}
+
 Test(ownership, a_role_keeps_enough_owners) {
     for (int i = 0; i < 3; i++) {
         set(i, "role", "index");

@@ -278,7 +278,7 @@ Test(owner_list, an_owner_that_enters_the_table_dead_is_a_missing_voter) {
     discover_dead(3);
     assert_group(GROUP_VOTERS, 3, 0, 1);
     cr_assert_eq(self->now_ns - entry_of(3)->since_ns, 9 * NS_PER_S);
-    cr_assert_eq(node->owners->replacements.substitutes, 0);
+    cr_assert_eq(replacements_pending(&node->owners->replacements), 0);
     cr_assert_not(awaits_confirmation());
 }
 

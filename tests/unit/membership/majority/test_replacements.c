@@ -170,7 +170,7 @@ Test(replacements, a_death_after_the_proof_of_a_majority_is_not_covered_by_it) {
     announce(1);
     run(3 * SECOND);
     cr_assert_not(entry_of(2)->is_replaced);
-    cr_assert_eq(node->owners->replacements.substitutes, 0);
+    cr_assert_eq(replacements_pending(&node->owners->replacements), 0);
 }
 
 Test(replacements, a_peers_replacement_applies_to_a_dead_owner_of_that_generation) {
