@@ -61,7 +61,6 @@ enum henge_status admin_attach(struct henge_admin *admin, struct henge_node *nod
     }
     admin->load = (struct load_survey){.node = node, .reader = admin->reader};
     former_members_open(&admin->former, &options->config);
-    former_members_restore(&admin->former, node);
     known_members_open(&admin->known, &options->config, node, &admin->former);
     if (admin->events == NULL) { /* the node's earlier events are gone, so start from its view */
         *what_out = "cannot subscribe to events";

@@ -10,10 +10,12 @@ henge_room(membership
         detector/notify.c detector/own_liveness.c detector/peer_interning.c detector/peers.c
         detector/probe.c detector/reachability.c detector/receive.c detector/schedule.c
         detector/send.c detector/timeouts.c
-        owners/departures.c owners/inheritance.c owners/list_changes.c owners/majority.c
-        owners/own_side.c owners/owner_removals.c owners/owner_sync.c owners/owners.c
-        owners/quorum_check.c owners/removal_plan.c owners/replacements.c owners/saving.c
-        owners/storage_policy.c owners/verify.c
+        owners/corrections.c owners/dead_records.c owners/expiry.c owners/list_changes.c
+        owners/list_fetch.c owners/list_merge.c owners/list_pages.c owners/majority.c
+        owners/older_lists.c owners/own_side.c owners/owner_removals.c owners/owners.c
+        owners/quorum_check.c owners/removal_plan.c owners/repair.c owners/replacements.c
+        owners/saved_votes.c owners/saving.c owners/storage_policy.c owners/verify.c
+        owners/versions.c
         protocol/dissemination/anti_entropy.c protocol/dissemination/broadcast.c
         protocol/dissemination/comparison.c protocol/dissemination/death_times.c
         protocol/dissemination/gossip.c protocol/dissemination/gossip_send.c
@@ -37,7 +39,7 @@ henge_room(membership
         protocol/placement/census.c protocol/placement/cluster_vote.c
         protocol/placement/ring_spread.c protocol/placement/topology_log.c
         protocol/placement/topology_spread.c
-        rules/majority.c rules/profile.c rules/removal_limits.c rules/verdict.c
+        rules/list_rank.c rules/majority.c rules/profile.c rules/removal_limits.c rules/verdict.c
         state/change.c state/cluster_merge.c state/dead_owners.c state/dissemination_bound.c
         state/forgetting.c state/installed_ring.c state/isolation.c state/leave_proof.c state/member_interning.c
         state/merge.c state/missing.c state/node_state.c state/owner_list.c

@@ -3,6 +3,7 @@
 #include "membership/membership.h"
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "membership/membership_internal.h"
 #include "membership/state/dead_owners.h"
 #include "membership/state/dissemination_bound.h"
@@ -155,7 +156,7 @@ void membership_paused(struct membership *membership, uint64_t gap_ns, uint64_t 
     if (now_ns - from_ns >= suspicion_min_ns(&membership->state)) {
         restart_name(membership);
         membership->name_conflict.pause_ns = now_ns;
-        owners_paused(membership->owners);
+        owners_paused(membership->owners, now_ns - from_ns);
         /* A stall that is tolerated cannot have led to this node's death. */
         if (now_ns - from_ns >= membership->state.settings.tolerance_ns) {
             succession_suspend(&membership->name_conflict.succession, &membership->state);
@@ -308,9 +309,12 @@ enum henge_status membership_evict(struct membership *membership, uint32_t slot,
     if (member->record == NULL || member->status == HENGE_LEFT) {
         return HENGE_NOT_FOUND;
     }
+    const uint64_t listed =
+        owners_evictable_generation(membership->owners, member->record->name_hash);
     struct update eviction = {
         .name_hash = member->record->name_hash,
-        .liveness = {dead_owner_generation(member), VERSION_MAX, .status = HENGE_LEFT},
+        .liveness = {max_of(dead_owner_generation(member), listed), VERSION_MAX,
+                     .status = HENGE_LEFT},
         .proof = {.kind = PROOF_EVICTED, .evictor = membership->state.name_hash}};
     struct henge_address address = member->record->address;
     const struct merge_result result = membership_merge(membership, &eviction, MERGE_COMMAND);

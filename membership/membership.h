@@ -110,6 +110,8 @@ const char *membership_verify_owners(const struct membership *membership);
 /* Call this when the ring's source has changed. With `is_placed`, the observer's is_placed_owner
  * names the owners from now on. O(members). */
 void membership_owners_changed(struct membership *membership, bool is_placed);
+/* The application has created transfers, so no dead owner may be forgotten any more. */
+void membership_back_transfers(struct membership *membership);
 /* Adds a member from a saved list, unless this node knows better. Returns false if out of
  * memory. */
 bool membership_restore_missing(struct membership *membership, const struct missing_member *member,

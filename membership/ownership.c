@@ -56,6 +56,10 @@ void membership_owners_changed(struct membership *membership, bool is_placed) {
     owners_source_changed(membership->owners, is_placed);
 }
 
+void membership_back_transfers(struct membership *membership) {
+    owners_back_transfers(membership->owners);
+}
+
 bool membership_restore_missing(struct membership *membership, const struct missing_member *member,
                                 uint64_t now_ns) {
     membership->state.now_ns = now_ns;

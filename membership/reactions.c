@@ -265,7 +265,7 @@ static struct merge_result merge_received(struct membership *membership,
         returns_receive_notice(membership, update, fields_of(update, scratch), incoming);
         return (struct merge_result){.outcome = MERGE_SAME, .slot = NO_SLOT};
     }
-    if (origin == MERGE_SYNC && !owners_accept_synced(membership->owners, update, incoming)) {
+    if (origin == MERGE_SYNC && !owners_accept_synced(membership->owners, update)) {
         return (struct merge_result){.outcome = MERGE_SAME, .slot = NO_SLOT};
     }
     const uint32_t repeated = merge_repeated_slot(state, update);

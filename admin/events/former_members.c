@@ -84,6 +84,11 @@ void former_members_depart(struct former_members *former, const char *name, bool
     former_members_add(former, &member);
 }
 
+void former_members_clear(struct former_members *former) {
+    former->count = 0;
+    former->is_changed = true;
+}
+
 bool former_members_has(const struct former_members *former, const char *name) {
     return find(former, name) < former->count;
 }

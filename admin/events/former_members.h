@@ -76,6 +76,7 @@ void former_members_sync(struct former_members *former, struct henge_node *node,
 json_t *former_members_report(struct former_members *former, struct henge_node *node,
                               const struct henge_view *view, uint64_t now_ms);
 
+void former_members_clear(struct former_members *former);
 bool former_members_has(const struct former_members *former, const char *name);
 
 /* [{"name","address","zone","status","since","since_ms","reason"}], newest first, with "generation"

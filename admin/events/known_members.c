@@ -54,30 +54,45 @@ static bool is_own_label(const struct henge_config *config, const char *label) {
            strcmp(label[0] != '\0' ? label : "none", config->accept_label) == 0;
 }
 
+/* Returns NULL if there is no valid file. */
+static json_t *file_read(const char *path) {
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        if (errno != ENOENT) {
+            admin_log(HENGE_LOG_WARN, "cannot read %s: %s", path, strerror(errno));
+        }
+        return NULL;
+    }
+    json_t *document = json_loadf(file, JSON_REJECT_DUPLICATES, NULL);
+    fclose(file);
+    if (!json_is_array(json_object_get(document, "members"))) {
+        admin_log(HENGE_LOG_WARN,
+                  "%s is not a valid member list; it is ignored and will be replaced", path);
+        json_decref(document);
+        return NULL;
+    }
+    return document;
+}
+
 void known_members_open(struct known_members *known, const struct henge_config *config,
                         struct henge_node *node, struct former_members *former) {
     *known = (struct known_members){
         .node = node, .former = former, .is_changed = true, .missing_due_ms = UINT64_MAX};
-    if (config->data_dir[0] == '\0') {
-        return;
+    json_t *document = NULL;
+    if (config->data_dir[0] != '\0') {
+        memcpy(known->label, config->label, sizeof(known->label));
+        snprintf(known->path, sizeof(known->path), "%s/%s.members", config->data_dir, config->name);
+        document = file_read(known->path);
     }
-    memcpy(known->label, config->label, sizeof(known->label));
-    snprintf(known->path, sizeof(known->path), "%s/%s.members", config->data_dir, config->name);
-    FILE *file = fopen(known->path, "re");
-    if (file == NULL) {
-        if (errno != ENOENT) {
-            admin_log(HENGE_LOG_WARN, "cannot read %s: %s", known->path, strerror(errno));
-        }
-        return;
+    /* The former members name no label, but were saved in the same cluster. */
+    const bool is_foreign =
+        document != NULL && !is_own_label(config, json_text(document, "label", ""));
+    if (is_foreign) {
+        former_members_clear(former);
     }
-    json_t *document = json_loadf(file, JSON_REJECT_DUPLICATES, NULL);
-    fclose(file);
-    const json_t *list = json_object_get(document, "members");
-    if (!json_is_array(list)) {
-        admin_log(HENGE_LOG_WARN,
-                  "%s is not a valid member list; it is ignored and will be replaced", known->path);
-    } else if (is_own_label(config, json_text(document, "label", ""))) {
-        members_restore(known, list);
+    former_members_restore(former, node);
+    if (document != NULL && !is_foreign) {
+        members_restore(known, json_object_get(document, "members"));
     }
     json_decref(document);
 }

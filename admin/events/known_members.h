@@ -20,8 +20,9 @@ struct known_members {
     uint64_t missing_due_ms; /* the end of the grace period; UINT64_MAX: it is over */
 };
 
-/* Passes the saved members, except those in `former`, to a node that has just been created. An
- * invalid file is logged and ignored; one with another cluster label is ignored. [may block] */
+/* Passes the dead members in `former`, and then the other saved members, to a node that has just
+ * been created. An invalid file is logged and ignored. One with another cluster label is ignored,
+ * and empties `former`. [may block] */
 void known_members_open(struct known_members *known, const struct henge_config *config,
                         struct henge_node *node, struct former_members *former);
 

@@ -63,8 +63,8 @@ static void restore_owners(struct henge_node *node, uint64_t now_ns) {
         gossip_node_restore_owners(node->gossip, files->owners, now_ns);
     if (status != HENGE_OK) {
         log_write(&node->runtime->log, HENGE_LOG_WARN,
-                  "%s: cannot restore the ring's owners from data_dir, because %s; the ring is "
-                  "incomplete until this node has joined",
+                  "%s: cannot restore the owners from data_dir, because %s; this node "
+                  "gets them from its peers when it has joined",
                   node->config.name,
                   status == HENGE_CONFLICT  ? "they are those of another cluster"
                   : status == HENGE_CORRUPT ? "the file is damaged"

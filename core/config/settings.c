@@ -241,6 +241,13 @@ static const struct setting settings[] = {
          "place. Raise it above the duration of a reboot, on all nodes, to avoid moving "
          "data; its ranges have one fewer live replica meanwhile. Does not apply to a "
          "graceful leave. ring.policy = storage makes the default 600000."),
+    TIME(
+        "ring.forget_dead_ms", ring_forget_dead_ms, 1, 0, 2592000000, CHANGES(ALWAYS(0)),
+        "How long a dead owner counts toward the majority; 0 means until it is replaced or "
+        "evicted. Set it on all nodes of a cache, for example to 10m, so that the cluster recovers "
+        "without an operator after losing half of its servers. Both sides of a longer partition "
+        "then have a majority. Ignored with ring.policy = storage, a removal delay, "
+        "ring.await_data or transfers."),
     TIME("ring.rejoin_hold_ms", ring_rejoin_hold_ms, 1, 0, 600000,
          CHANGES(PRESET(5000, 5000, 5000)),
          "How long a member that was wrongly declared DEAD and removed from the ring stays "

@@ -42,6 +42,7 @@ static void format_seeds(const struct henge_config *config, char *text, size_t b
 /* All nodes of a cluster may share one configuration, in which case the first node is its own
  * seed. */
 void condition_inputs_configure(struct henge_node *node, const struct henge_config *config) {
+    down_members_check_forgetting(node, config);
     struct condition_inputs *inputs = &node->conditions.inputs;
     format_seeds(config, inputs->seeds, sizeof(inputs->seeds));
     inputs->dead_warning_s = config->health_dead_warning_s;

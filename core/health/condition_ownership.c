@@ -39,9 +39,9 @@ void removals_withheld_describe(const struct henge_node *node, struct henge_cond
                     names.count == 1 ? "member keeps its" : "members keep their", reasons[limit],
                     name_list_finish(&names));
     CONDITION_REMEDY(out,
-                     "%s; if they will not return, 'henge evict --dead' gives their keys to the "
+                     "%s; if they will not return, 'henge evict --dead%s' gives their keys to the "
                      "remaining members, which must have the space for them",
-                     first_step(limit));
+                     first_step(limit), limit == REMOVAL_NO_MAJORITY ? " --yes" : "");
 }
 
 enum { KEPT_TEXT_BYTES = HENGE_CONDITION_TEXT_BYTES };

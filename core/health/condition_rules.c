@@ -220,15 +220,18 @@ static void no_majority_describe(const struct henge_node *node, struct henge_con
                     node->config.name,
                     rings_follow_deaths(node) ? " and other nodes own the same keys" : "",
                     has_newcomers ? "; owners that have joined since cannot make up for them" : "");
-    if (!advise_on_dead_members(node, out)) {
-        CONDITION_REMEDY(
-            out,
-            "run 'henge status' on an unreachable member's host, then repair the "
-            "network or restart the members that are down%s",
-            is_managed
-                ? ""
-                : "; only if they are gone for good, 'henge evict --dead' restores the majority");
+    if (advise_on_dead_members(node, out)) {
+        return;
     }
+    CONDITION_REMEDY(out,
+                     "run 'henge status' on an unreachable member's host, then repair the "
+                     "network or restart the members that are down%s%s",
+                     is_managed ? ""
+                                : "; only if they are gone for good, and not just partitioned, "
+                                  "'henge evict --dead --yes' restores the majority",
+                     down_members_could_be_forgotten(node)
+                         ? "; a cache recovers by itself if ring.forget_dead_ms is set"
+                         : "");
 }
 
 static bool isolated_holds(const struct henge_node *node, uint64_t now_ns) {

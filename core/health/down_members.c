@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/min_max.h"
 #include "base/mutant.h"
+#include "core/node/rings/ring_policy.h"
 #include "core/runtime/runtime_internal.h"
 #include "membership/state/owner_list.h"
 #include <stdio.h>
@@ -110,6 +111,30 @@ void down_members_emit(struct henge_node *node) {
         }
     }
     down_members_deinit(node);
+}
+
+void down_members_on_listed(void *context, const struct listing_change *change) {
+    const struct henge_node *node = context;
+    log_write(&node->runtime->log, change->is_routine ? HENGE_LOG_DEBUG : HENGE_LOG_INFO,
+              "%s: list of owners: %s is now %s, because %s", node->config.name, change->name,
+              change->standing, change->reason);
+}
+
+void down_members_check_forgetting(const struct henge_node *node,
+                                   const struct henge_config *config) {
+    const bool is_ignored = ring_policy_holds_data(config) || node->store_links != NULL;
+    if (config->ring_forget_dead_ms != 0 && is_ignored) {
+        log_write(&node->runtime->log, HENGE_LOG_WARN,
+                  "%s: ring.forget_dead_ms is ignored, because this node has ring.policy = "
+                  "storage, a removal delay, ring.await_data or transfers; it is for caches only",
+                  node->config.name);
+    }
+}
+
+bool down_members_could_be_forgotten(const struct henge_node *node) {
+    const struct owner_list *list = list_of(node);
+    return !list->is_placed && !list->backs_transfers && node->config.ring_forget_dead_ms == 0 &&
+           !ring_policy_holds_data(&node->config);
 }
 
 enum henge_status down_members_restore(struct henge_node *node,

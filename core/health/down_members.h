@@ -10,6 +10,7 @@
 #include "core/diagnostics/condition_state.h"
 #include "henge/conditions.h"
 #include "membership/state/missing.h"
+#include "membership/state/settings.h"
 
 void down_members_deinit(struct henge_node *node);
 /* Call this whenever the list of owners may have changed. O(1). */
@@ -21,9 +22,16 @@ void down_members_scan(struct henge_node *node, uint64_t now_ns);
  * must follow the member's other events. */
 void down_members_on_removed(void *context, const struct missing_member *member, bool is_evicted);
 void down_members_emit(struct henge_node *node);
+/* The hook that logs each change of the list of owners. */
+void down_members_on_listed(void *context, const struct listing_change *change);
+/* Warns if ring.forget_dead_ms is set, but does not apply to this node. */
+void down_members_check_forgetting(const struct henge_node *node,
+                                   const struct henge_config *config);
 
 enum henge_status down_members_restore(struct henge_node *node,
                                        const struct henge_down_member *saved, uint64_t now_ns);
+/* Returns whether ring.forget_dead_ms is off, but would apply to this node. */
+bool down_members_could_be_forgotten(const struct henge_node *node);
 /* Returns whether restored members are still in their grace period. */
 bool down_members_are_awaited(const struct henge_node *node);
 /* Starts the time that the restored members have to show up before they count as dead. */

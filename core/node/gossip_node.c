@@ -92,6 +92,13 @@ static void on_removed(void *context, const struct missing_member *member, bool 
     }
 }
 
+static void on_listed(void *context, const struct listing_change *change) {
+    const struct gossip_node *node = context;
+    if (node->hooks.on_listed != NULL) {
+        node->hooks.on_listed(node->hooks.context, change);
+    }
+}
+
 /* Creation and settings. */
 
 static struct publication_settings
@@ -157,6 +164,7 @@ struct gossip_node *gossip_node_create(const struct gossip_node_settings *settin
                                            .on_broadcast = on_broadcast,
                                            .is_placed_owner = gossip_placement_is_owner,
                                            .on_removed = on_removed,
+                                           .on_listed = on_listed,
                                            .on_ring = gossip_placement_on_ring,
                                            .on_topology = gossip_placement_on_topology,
                                            .on_convergence = on_convergence};

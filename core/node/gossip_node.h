@@ -37,9 +37,10 @@ struct gossip_node_hooks {
     /* May be NULL. Called when readers can see a new view. `members_ns` and `ring_ns` are when its
      * members and its ring first changed, or TIME_NEVER if they are unchanged. */
     void (*on_published)(void *context, uint64_t members_ns, uint64_t ring_ns);
-    /* These two are as in membership_observer. */
+    /* These three are as in membership_observer. */
     void (*on_convergence)(void *context, uint64_t apart_ns);
     void (*on_removed)(void *context, const struct missing_member *member, bool is_evicted);
+    void (*on_listed)(void *context, const struct listing_change *change);
     void (*on_firm_suspicion)(void *context); /* may be NULL; live_status is already updated */
     void (*on_path_change)(void *context, uint32_t slot); /* likewise */
 };

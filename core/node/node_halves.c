@@ -23,6 +23,13 @@ static uint64_t dead_shown_ns(const struct henge_config *config) {
     return owner_ns > shown_ns ? owner_ns : shown_ns;
 }
 
+static const char *accepted_label(const struct henge_config *config) {
+    if (config->accept_label[0] == '\0') {
+        return config->label;
+    }
+    return strcmp(config->accept_label, "none") == 0 ? "" : config->accept_label;
+}
+
 void node_settings_gossip(const struct henge_config *config, uint32_t packet_overhead,
                           struct gossip_node_settings *settings_out) {
     const bool is_storage = config->ring_policy == HENGE_RING_POLICY_STORAGE;
@@ -50,6 +57,11 @@ void node_settings_gossip(const struct henge_config *config, uint32_t packet_ove
                 .replicas = (uint8_t)config->topology_replicas,
                 .dead_shown_ns = dead_shown_ns(config),
                 .dead_owner_ns = ring_policy_dead_owner_ns(config),
+                .forget_dead_ns =
+                    ring_policy_holds_data(config) ? 0 : config->ring_forget_dead_ms * NS_PER_MS,
+                .dead_warning_ns = config->health_dead_warning_s * NS_PER_S,
+                .label_hash = hash64_text(config->label),
+                .accepted_label_hash = hash64_text(accepted_label(config)),
                 .ring_bytes_max = config->ring_installed_bytes_max,
                 .slow_percent = config->health_slow_percent,
                 .failing_percent = config->health_failing_percent,

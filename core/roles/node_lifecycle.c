@@ -166,6 +166,7 @@ enum henge_status node_begin(struct henge_node *node, uint64_t now_ns) {
                          .on_event = on_event,
                          .on_change = on_change,
                          .on_removed = down_members_on_removed,
+                         .on_listed = down_members_on_listed,
                          .on_firm_suspicion = on_firm_suspicion,
                          .on_path_change = on_path_change,
                          .on_broadcast = broadcasts_publish,

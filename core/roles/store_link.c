@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "core/health/condition_posts.h"
 #include "core/node/own_record.h"
+#include "core/health/down_members.h"
 #include "core/runtime/runtime_internal.h"
 #include "core/storage/ring_tally.h"
 #include "core/roles/role_loop.h"
@@ -390,6 +391,8 @@ static enum henge_status attach(struct henge_node *node, struct store_call *call
     record_rings(node, link);
     report_progress(node);
     membership_can_refill(node->gossip->membership, node->config.ring_await_data != 0);
+    membership_back_transfers(node->gossip->membership);
+    down_members_check_forgetting(node, &node->config);
     call->link = link;
     return HENGE_OK;
 }

@@ -3,9 +3,10 @@
 #include "membership/state/record_marks.h"
 
 /* In the order of their bits. */
-static const char *const feature_texts[] = {
-    "broadcast", "installed-ring", "key-rotation", "replay-protection", "health",    "handoff",
-    "topology",  "partitions",     "expiry",       "serving",           "owner-list"};
+static const char *const feature_texts[] = {"broadcast",         "installed-ring", "key-rotation",
+                                            "replay-protection", "health",         "handoff",
+                                            "topology",          "partitions",     "expiry",
+                                            "serving",           "owner-list",     "owner-digest"};
 enum { FEATURES = sizeof(feature_texts) / sizeof(feature_texts[0]) };
 
 /* The numbers are those of henge_version_text. */

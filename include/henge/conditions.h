@@ -133,8 +133,10 @@ HENGE_PUBLIC uint64_t henge_node_absences(const struct henge_node *node);
 
 /* A member is down from the moment it is declared dead until it returns or is evicted, long after
  * views have stopped listing it. A node remembers up to members_max of them and forgets the oldest
- * first, starting with those that own nothing. A node that joins or restarts inherits the down
- * owners from its peers, with the cause HENGE_CAUSE_REPORTED and without an event. */
+ * first, starting with those that own nothing. It also forgets those once health.dead_warning_s and
+ * tombstone.hours have passed. A node learns from its peers of the down owners that it has missed,
+ * with the cause HENGE_CAUSE_REPORTED and without an event, and drops those that the majority has
+ * dropped. */
 struct henge_down_member {
     size_t size_bytes; /* set by the caller */
     char name[HENGE_NAME_BYTES];
@@ -143,8 +145,8 @@ struct henge_down_member {
     uint64_t generation;          /* the one that died; 0: unknown */
     uint64_t since_ms;            /* when it was declared dead: wall clock, since 1970 */
     enum henge_event_cause cause; /* as in its HENGE_MEMBER_FAILED event */
-    /* 1 if it had weight 0 or has been replaced. It then counts toward the majority only if an
-     * installed ring or a managed topology gives it keys. */
+    /* 1 if it had weight 0, or has been replaced or forgotten. It then counts toward the majority
+     * only if an installed ring or a managed topology gives it keys. */
     uint64_t owns_nothing;
 };
 

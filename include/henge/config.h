@@ -344,7 +344,9 @@ struct henge_config {
      * region and tokens in its data_dir, unless this number is higher than at its last start. See
      * docs/lifecycle.md. */
     uint32_t ring_placement_version;
-    uint32_t ring_placement_reserved; /* 0 */
+    /* ring.forget_dead_ms: after how long a dead owner stops counting toward the majority, even on
+     * the minority side of a partition (0: never). For caches only. See docs/majority.md. */
+    uint32_t ring_forget_dead_ms;
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

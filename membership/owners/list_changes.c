@@ -2,7 +2,9 @@
 #include "membership/owners/list_changes.h"
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "base/mutant.h"
+#include "membership/state/merge.h"
 #include <string.h>
 
 static bool owns_keys(const struct node_state *state, const char *name, bool has_weight) {
@@ -25,6 +27,9 @@ static void count_slot(struct owner_list *list, struct node_state *state, uint32
         return;
     }
     const enum group innermost = owner_list_group_of_slot(list, slot);
+    const uint64_t hash = (uint64_t)delta * member_at(state, slot)->record->name_hash;
+    list->live_digest += innermost >= GROUP_OWNERS ? hash : 0;
+    list->newcomers_digest += innermost == GROUP_OWNERS ? hash : 0;
     for (enum group group = 0; group <= innermost; group++) {
         struct head_count *count = &list->groups[group];
         add_to(status == HENGE_ALIVE ? &count->alive : &count->suspect, delta);
@@ -37,9 +42,7 @@ static void count_entry(struct owner_list *list, const struct missing_member *en
     if (entry->kind == MISSING_LEFT) {
         return;
     }
-    if (entry->owns_keys && entry->is_uncorroborated) {
-        add_to(&list->uncorroborated, delta);
-    }
+    list->missing_digest += (uint64_t)delta * owner_list_hash_of_entry(list, entry);
     if (entry->has_weight) {
         add_to(entry->is_replaced ? &list->replaced : &list->vacancies, delta);
     }
@@ -56,7 +59,8 @@ void owner_list_uncount(struct owner_list *list, struct node_state *state, uint3
 void owner_list_recount(struct owner_list *list, struct node_state *state) {
     memset(list->groups, 0, sizeof(list->groups));
     memset(list->kinds, 0, sizeof(list->kinds));
-    list->vacancies = list->replaced = list->uncorroborated = 0;
+    list->vacancies = list->replaced = 0;
+    list->live_digest = list->newcomers_digest = list->missing_digest = 0;
     for (uint32_t slot = 0; slot < state->table.count; slot++) {
         const struct record *record = member_at(state, slot)->record;
         if (record != NULL) {
@@ -70,6 +74,41 @@ void owner_list_recount(struct owner_list *list, struct node_state *state) {
         entry->owns_keys = owns_keys(state, entry->name, entry->has_weight);
         count_entry(list, entry, 1);
     }
+}
+
+/* Logging. */
+
+static const char not_counted[] = "not counted";
+
+static const char *standing_of_entry(const struct owner_list *list,
+                                     const struct missing_member *entry) {
+    if (entry == NULL || entry->kind == MISSING_LEFT || !entry->owns_keys) {
+        return not_counted;
+    }
+    if (owner_list_group_of_entry(list, entry) >= GROUP_VOTERS) {
+        return "a missing voter";
+    }
+    return entry->is_replaced ? "a replaced owner" : "a missing newcomer";
+}
+
+static const char *standing_of_slot(const struct owner_list *list, uint32_t slot) {
+    const enum group group = owner_list_group_of_slot(list, slot);
+    return group >= GROUP_VOTERS ? "a voter" : group == GROUP_OWNERS ? "a newcomer" : not_counted;
+}
+
+static void report(const struct node_state *state, const char *before,
+                   struct listing_change change) {
+    if (state->observer.on_listed != NULL && strcmp(before, change.standing) != 0) {
+        change.is_routine |= state->owners->is_forming;
+        state->observer.on_listed(state->observer.context, &change);
+    }
+}
+
+static void report_entry(const struct node_state *state, const char *before,
+                         const struct missing_member *entry, const char *reason) {
+    report(state, before,
+           (struct listing_change){entry->name, standing_of_entry(state->owners, entry), reason,
+                                   entry->kind == MISSING_AWAITED});
 }
 
 /* Entries. */
@@ -106,52 +145,73 @@ static bool add_entry(struct owner_list *list, struct node_state *state,
     return true;
 }
 
-void owner_list_update(struct owner_list *list, struct node_state *state,
-                       struct missing_member *entry, const struct missing_member *changed) {
+static void overwrite(struct owner_list *list, const struct node_state *state,
+                      struct missing_member *entry, const struct missing_member *changed) {
     ASSERT(changed->name == entry->name && changed->zone == entry->zone);
+    const bool was_owner = entry->owns_keys;
     count_entry(list, entry, -1);
     *entry = *changed;
     entry->owns_keys = owns_keys(state, entry->name, entry->has_weight);
+    entry->noted_ns = entry->owns_keys != was_owner ? state->now_ns : entry->noted_ns;
     count_entry(list, entry, 1);
 }
 
-void owner_list_drop(struct owner_list *list, uint64_t name_hash) {
-    struct missing_member *entry = missing_find(&list->missing, name_hash);
-    if (entry != NULL) {
-        remove_entry(list, entry);
+/* An owner without a vote gets one when the list is next confirmed. */
+static void propose_if_newcomer(struct owner_list *list, struct node_state *state,
+                                const struct missing_member *entry) {
+    if (entry->kind == MISSING_LEFT || (entry->owns_keys && !entry->is_confirmed)) {
+        owner_list_propose(list, state);
     }
 }
 
-static bool has_departed(const struct node_state *state, const struct dead_member_id *id) {
-    const struct tombstone *tombstone = tombstones_find(&state->tombstones, id->name_hash);
-    return tombstone != NULL && tombstone->liveness.status == HENGE_LEFT &&
-           tombstone->liveness.generation >= id->generation;
+void owner_list_update(struct owner_list *list, struct node_state *state,
+                       struct missing_member *entry, const struct missing_member *changed,
+                       const char *reason) {
+    const char *before = standing_of_entry(list, entry);
+    overwrite(list, state, entry, changed);
+    if (strcmp(before, standing_of_entry(list, entry)) != 0) {
+        propose_if_newcomer(list, state, entry);
+    }
+    report_entry(state, before, entry, reason);
 }
 
-bool owner_list_inherit(struct owner_list *list, struct node_state *state,
-                        const struct missing_member *member) {
+void owner_list_drop(struct owner_list *list, const struct node_state *state,
+                     struct missing_member *entry, const char *reason) {
+    report(state, standing_of_entry(list, entry),
+           (struct listing_change){entry->name, not_counted, reason, false});
+    remove_entry(list, entry);
+}
+
+/* True if the member is live, or has left since. */
+static bool is_accounted_for(const struct node_state *state, const struct missing_member *member) {
+    const struct update held = merge_held_update(state, member->id.name_hash, false);
+    const bool is_in_table = table_find(&state->table, member->id.name_hash) != NO_SLOT;
+    if (member->id.name_hash == state->name_hash ||
+        (is_in_table && (held.liveness.status < HENGE_DEAD || member->kind == MISSING_LEFT))) {
+        return true;
+    }
+    return member->kind != MISSING_LEFT && held.liveness.status == HENGE_LEFT &&
+           held.liveness.generation >= member->id.generation;
+}
+
+bool owner_list_add(struct owner_list *list, struct node_state *state,
+                    const struct missing_member *member, const char *reason) {
     ASSERT(member->is_inherited);
-    if (table_find(&state->table, member->id.name_hash) != NO_SLOT ||
-        (member->kind != MISSING_LEFT && has_departed(state, &member->id))) {
+    if (is_accounted_for(state, member)) {
         return true;
     }
     struct missing_member *entry = missing_find(&list->missing, member->id.name_hash);
-    if (entry != NULL && entry->kind != MISSING_AWAITED) {
-        if (!member->is_uncorroborated) {
-            struct missing_member completed = *entry;
-            completed.is_uncorroborated = false;
-            completed.role_hash = member->role_hash; /* a saved list has no roles */
-            owner_list_update(list, state, entry, &completed);
-        }
-        return true;
-    }
+    const char *before = standing_of_entry(list, entry);
     if (entry != NULL) {
         remove_entry(list, entry);
     }
-    if (member->kind == MISSING_LEFT || !member->is_confirmed) {
-        owner_list_propose(list, state);
+    if (!add_entry(list, state, member)) {
+        return false;
     }
-    return add_entry(list, state, member);
+    entry = missing_find(&list->missing, member->id.name_hash);
+    propose_if_newcomer(list, state, entry);
+    report_entry(state, before, entry, reason);
+    return true;
 }
 
 /* Following the table. */
@@ -200,27 +260,59 @@ static void follow_status(struct owner_list *list, struct node_state *state,
             remove_entry(list, entry);
         }
     } else if (change->status == HENGE_LEFT) {
-        if (entry != NULL) {
+        /* A peer may have listed a later generation, which this node has never seen. */
+        if (entry != NULL && entry->id.generation <= record->held_generation) {
             remove_departed(list, state, entry, change->is_evicted);
-        } else if (flags->is_confirmed && !change->is_evicted) {
+        } else if (entry == NULL && change->before_status < HENGE_DEAD && flags->is_confirmed &&
+                   !change->is_evicted) {
             add_from_table(list, state, change, MISSING_LEFT);
             owner_list_propose(list, state);
         }
-    } else if (entry != NULL && (entry->kind == MISSING_DEAD ||
-                                 (entry->kind == MISSING_AWAITED && !change->is_new))) {
+    } else if (entry != NULL && entry->kind != MISSING_LEFT) {
         /* The member keeps its vote, also if it was only awaited so far. */
         struct missing_member current = *entry;
+        if (entry->kind == MISSING_AWAITED && change->is_new) {
+            current.cause = (uint8_t)member_change_failure_cause(change);
+            current.since_ms = node_state_wall_ms(state);
+        }
         current.kind = MISSING_DEAD;
-        current.id.generation = record->held_generation;
+        current.id.generation = max_of(entry->id.generation, record->held_generation);
+        current.role_hash = hash64_text(record_role(record));
         current.address = record->address;
         current.is_uncorroborated = false;
-        owner_list_update(list, state, entry, &current);
+        overwrite(list, state, entry, &current);
     } else {
         if (entry != NULL) {
             remove_entry(list, entry);
         }
         add_from_table(list, state, change, MISSING_DEAD);
     }
+}
+
+static const char *standing_before(const struct owner_list *list, const struct node_state *state,
+                                   const struct member_change *change) {
+    const uint64_t name_hash = member_at(state, change->slot)->record->name_hash;
+    return !change->is_new && change->before_status < HENGE_DEAD
+               ? standing_of_slot(list, change->slot)
+               : standing_of_entry(list, missing_find(&list->missing, name_hash));
+}
+
+static void report_change(const struct node_state *state, const struct member_change *change,
+                          const char *before, bool was_awaited) {
+    const struct owner_list *list = state->owners;
+    const struct record *record = member_at(state, change->slot)->record;
+    struct listing_change listed = {.name = record->name, .is_routine = was_awaited};
+    if (change->status < HENGE_DEAD) {
+        const bool was_live = !change->is_new && change->before_status < HENGE_DEAD;
+        listed.standing = standing_of_slot(list, change->slot);
+        listed.reason = was_live ? "its weight has changed" : "it has joined or returned";
+    } else {
+        listed.standing = standing_of_entry(list, missing_find(&list->missing, record->name_hash));
+        listed.reason = change->status == HENGE_DEAD ? "it was declared dead"
+                        : change->is_evicted         ? "it was evicted"
+                                                     : "it has left";
+    }
+    report(state, before, listed);
 }
 
 void owner_list_follow(struct owner_list *list, struct node_state *state,
@@ -230,6 +322,8 @@ void owner_list_follow(struct owner_list *list, struct node_state *state,
     const bool was_live = !change->is_new && change->before_status < HENGE_DEAD;
     const bool is_live = change->status < HENGE_DEAD;
     const bool was_owner = was_live && flags->owns_keys;
+    const char *before = standing_before(list, state, change);
+    const uint32_t awaited = list->kinds[MISSING_AWAITED];
     if (change->is_new || change->payload_changed) {
         flags->owns_keys = owns_keys(state, record->name, record_has_weight(record));
     }
@@ -237,7 +331,6 @@ void owner_list_follow(struct owner_list *list, struct node_state *state,
     if (flags->owns_keys && !was_owner && change->status != HENGE_LEFT &&
         head_count_total(list->groups[GROUP_OWNERS]) == 0) {
         list->is_forming = true;
-        list->first_owner_ns = state->now_ns;
     }
     if (change->slot != 0 && !(was_live && is_live)) {
         follow_status(list, state, change);
@@ -251,6 +344,7 @@ void owner_list_follow(struct owner_list *list, struct node_state *state,
         }
     }
     count_slot(list, state, change->slot, 1);
+    report_change(state, change, before, list->kinds[MISSING_AWAITED] < awaited);
     if (change->slot == 0 && change->before_record != NULL &&
         !records_have_same_role(change->before_record, record)) {
         owner_list_recount(list, state);
@@ -262,7 +356,11 @@ void owner_list_follow_tombstone(struct owner_list *list, struct node_state *sta
     struct missing_member *entry = missing_find(&list->missing, update->name_hash);
     if (entry != NULL && update->liveness.status == HENGE_LEFT &&
         update->liveness.generation >= entry->id.generation) {
-        remove_departed(list, state, entry, update->proof.kind == PROOF_EVICTED);
+        const bool is_evicted = update->proof.kind == PROOF_EVICTED;
+        report(state, standing_of_entry(list, entry),
+               (struct listing_change){entry->name, not_counted,
+                                       is_evicted ? "it was evicted" : "it has left", false});
+        remove_departed(list, state, entry, is_evicted);
     }
 }
 
@@ -277,15 +375,29 @@ void owner_list_redate(struct owner_list *list, struct node_state *state, uint64
 /* Confirmation. */
 
 static void set_confirmed(struct owner_list *list, struct node_state *state, uint32_t slot,
-                          bool is_confirmed) {
+                          bool is_confirmed, const char *reason) {
+    const struct member *member = member_at(state, slot);
+    const bool is_live = member->record != NULL && member->status < HENGE_DEAD;
+    const char *before = is_live ? standing_of_slot(list, slot) : NULL;
     count_slot(list, state, slot, -1);
     state->table.slots[slot].is_confirmed = is_confirmed;
     count_slot(list, state, slot, 1);
+    if (is_live) {
+        report(state, before,
+               (struct listing_change){member->record->name, standing_of_slot(list, slot), reason,
+                                       false});
+    }
 }
 
-void owner_list_unconfirm(struct owner_list *list, struct node_state *state, uint32_t slot) {
-    set_confirmed(list, state, slot, false);
-    owner_list_propose(list, state);
+void owner_list_set_vote(struct owner_list *list, struct node_state *state, uint32_t slot,
+                         bool has_vote) {
+    if (state->table.slots[slot].is_confirmed == has_vote) {
+        return;
+    }
+    set_confirmed(list, state, slot, has_vote, "a saved list or a peer lists it so");
+    if (!has_vote) {
+        owner_list_propose(list, state);
+    }
 }
 
 void owner_list_propose(struct owner_list *list, struct node_state *state) {
@@ -298,6 +410,7 @@ void owner_list_propose_undated(struct owner_list *list, struct node_state *stat
 }
 
 void owner_list_confirm(struct owner_list *list, struct node_state *state, uint64_t before_ns) {
+    static const char by_majority[] = "a majority has confirmed it";
     const bool confirms_all = list->last_proposal_ns <= before_ns;
     list->first_proposal_ns = confirms_all ? TIME_NEVER : before_ns + 1;
     for (uint32_t slot = 0; slot < state->table.count; slot++) {
@@ -305,7 +418,7 @@ void owner_list_confirm(struct owner_list *list, struct node_state *state, uint6
         if (flags->is_confirmed != flags->owns_keys &&
             (confirms_all ||
              table_status_since_ns(&state->table, slot, state->now_ns) < before_ns)) {
-            set_confirmed(list, state, slot, flags->owns_keys);
+            set_confirmed(list, state, slot, flags->owns_keys, by_majority);
         }
     }
     struct missing_member *entry;
@@ -318,7 +431,7 @@ void owner_list_confirm(struct owner_list *list, struct node_state *state, uint6
         } else if (entry->is_confirmed != entry->owns_keys) {
             struct missing_member confirmed = *entry;
             confirmed.is_confirmed = entry->owns_keys;
-            owner_list_update(list, state, entry, &confirmed);
+            owner_list_update(list, state, entry, &confirmed, by_majority);
         }
     }
 }

@@ -18,17 +18,21 @@ void owner_list_redate(struct owner_list *list, struct node_state *state, uint64
 /* Reevaluates all members, after a change of the ring's source. O(members). */
 void owner_list_recount(struct owner_list *list, struct node_state *state);
 
-/* Adds an entry from a peer or a saved list, unless this node knows better. Returns false if out of
- * memory. */
-bool owner_list_inherit(struct owner_list *list, struct node_state *state,
-                        const struct missing_member *member);
+/* Each `reason` completes a line of the log. */
+
+/* Sets the entry of a member from a peer or a saved list, unless the member is live or has left
+ * since. Returns false if out of memory. */
+bool owner_list_add(struct owner_list *list, struct node_state *state,
+                    const struct missing_member *member, const char *reason);
 /* Overwrites an entry with a modified copy of itself. */
 void owner_list_update(struct owner_list *list, struct node_state *state,
-                       struct missing_member *entry, const struct missing_member *changed);
-/* Removes the entry of a dead member that the cluster no longer lists, if there is one. */
-void owner_list_drop(struct owner_list *list, uint64_t name_hash);
-/* Takes the vote from a live owner, which a peer knows to be a newcomer. */
-void owner_list_unconfirm(struct owner_list *list, struct node_state *state, uint32_t slot);
+                       struct missing_member *entry, const struct missing_member *changed,
+                       const char *reason);
+void owner_list_drop(struct owner_list *list, const struct node_state *state,
+                     struct missing_member *entry, const char *reason);
+/* Gives a live owner the vote that it has on another list. */
+void owner_list_set_vote(struct owner_list *list, struct node_state *state, uint32_t slot,
+                         bool has_vote);
 
 /* Notes a change that takes effect only when it is confirmed. */
 void owner_list_propose(struct owner_list *list, struct node_state *state);

@@ -13,9 +13,18 @@ void own_side_deinit(struct own_side *side, const struct node_state *state) {
     quorum_check_deinit(&side->role.quorum_check, state);
 }
 
+/* A replaced owner may still be in the ring, but only a majority can remove it from there. */
+static struct head_count count_of(const struct owner_list *list, enum group group) {
+    struct head_count count = list->groups[group];
+    const bool omits_replaced =
+        group == GROUP_OWNERS && !list->is_placed && !MUTANT(REPLACED_OWNERS_COUNT);
+    count.missing -= omits_replaced ? list->replaced : 0;
+    return count;
+}
+
 static enum side side_in(const struct node_state *state, enum group group,
                          const struct sample *sample) {
-    return side_of(state->owners->groups[group], sample_count_of(sample, state, group));
+    return side_of(count_of(state->owners, group), sample_count_of(sample, state, group));
 }
 
 enum side own_side_among_voters(const struct own_side *side, const struct node_state *state) {
@@ -30,7 +39,7 @@ static enum group deciding_group(const struct node_state *state) {
 
 struct head_count own_side_head_count(const struct own_side *side, const struct node_state *state) {
     const enum group group = deciding_group(state);
-    const struct head_count count = state->owners->groups[group];
+    const struct head_count count = count_of(state->owners, group);
     const uint32_t reached =
         reached_estimate(count, sample_count_of(side->cluster.quorum_check.result, state, group));
     return (struct head_count){reached, count.suspect + count.alive - reached, count.missing};
@@ -50,7 +59,7 @@ static enum side update_standing(struct standing *standing, const struct node_st
         standing->has_majority |= side == SIDE_MAJORITY;
         return side;
     }
-    const struct head_count count = state->owners->groups[group];
+    const struct head_count count = count_of(state->owners, group);
     standing->lost_ns = time_earlier(standing->lost_ns, state->now_ns);
     /* There is nothing to wait for if not even the suspects would make a majority. */
     if (belief_deadline(standing, state) <= state->now_ns ||

@@ -124,6 +124,5 @@ uint64_t owner_removals_deadline(const struct owner_removals *removals,
 }
 
 uint64_t owner_removals_authority_delay_ns(const struct node_state *state) {
-    return max_of(state->settings.removal_delay_ns,
-                  SETTLING_PERIODS * state->settings.probe_period_ns);
+    return max_of(state->settings.removal_delay_ns, node_state_settling_ns(state));
 }

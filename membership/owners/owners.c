@@ -1,5 +1,7 @@
 /* owners.c - see owners.h. */
 #include "membership/owners/owners.h"
+#include "base/min_max.h"
+#include "membership/owners/older_lists.h"
 #include "membership/owners/owners_internal.h"
 
 /* The table's listener. */
@@ -13,7 +15,8 @@ static void after_change(void *context, const struct member_change *change) {
     struct owners *owners = context;
     struct node_state *state = owners->state;
     const uint64_t name_hash = member_at(state, change->slot)->record->name_hash;
-    const bool is_new_name = change->is_new &&
+    /* Every name is new to a node that has just started. */
+    const bool is_new_name = change->is_new && owners->phase == PHASE_INFORMED &&
                              tombstones_find(&state->tombstones, name_hash) == NULL &&
                              missing_find(&owners->list.missing, name_hash) == NULL;
     owner_list_follow(&owners->list, state, change);
@@ -35,16 +38,19 @@ struct owners *owners_create(struct node_state *state, const struct owners_host 
     if (owners == NULL) {
         return NULL;
     }
-    *owners = (struct owners){.state = state,
-                              .host = *host,
-                              .list = {.table = &state->table,
-                                       .is_forming = true,
-                                       .first_proposal_ns = TIME_NEVER,
-                                       .authority_ns = TIME_NEVER,
-                                       .founded_ms = TIME_NEVER}};
+    *owners = (struct owners){
+        .state = state,
+        .host = *host,
+        .list = {.table = &state->table,
+                 .is_forming = true,
+                 .first_proposal_ns = TIME_NEVER,
+                 .version.lineage = node_state_wall_ms(state),
+                 .current_ns = TIME_NEVER},
+        .repair = {.random = random_of_seed(~state->settings.random_seed), .due_ns = TIME_NEVER},
+        .expiry.due_ns = TIME_NEVER,
+        .met_ns = TIME_NEVER};
     missing_init(&owners->list.missing, state->memory);
     own_side_init(&owners->side);
-    inheritance_init(&owners->inheritance);
     state->owners = &owners->list;
     state->listener =
         (struct table_listener){owners, before_change, after_change, on_tombstone, on_redated};
@@ -57,7 +63,8 @@ void owners_destroy(struct owners *owners) {
     }
     const struct node_state *state = owners->state;
     own_side_deinit(&owners->side, state);
-    owner_sync_deinit(&owners->sync, state);
+    list_fetch_end(&owners->repair.fetch, state);
+    saved_votes_release(&owners->saved, state);
     replacements_reset(&owners->replacements, state);
     missing_deinit(&owners->list.missing);
     memory_release(state->memory, owners, sizeof(*owners), HENGE_MEMORY_MEMBER);
@@ -65,15 +72,29 @@ void owners_destroy(struct owners *owners) {
 
 /* Events. */
 
+/* A node that has met only routers meets its real cluster with the first owner. */
+static bool meets_cluster(const struct owners *owners, const struct owners_context *context) {
+    return owners->phase == PHASE_ALONE
+               ? context->has_met_members
+               : owners->phase == PHASE_INFORMED && owners->list.is_forming;
+}
+
 void owners_step(struct owners *owners, const struct owners_context *context) {
-    majority_step(owners, context);
+    if (meets_cluster(owners, context)) {
+        majority_fetch(owners);
+        repair_start(owners, 0);
+    }
+    expiry_step(&owners->expiry, &owners->list, owners->state);
+    majority_step(owners, context->watermark_ns, &context->claim);
+    repair_step(owners);
     storage_policy_step(owners);
-    departures_step(&owners->departures, owners->state);
 }
 
 uint64_t owners_deadline(const struct owners *owners) {
-    return time_earlier(time_earlier(majority_deadline(owners), storage_policy_deadline(owners)),
-                        departures_deadline(&owners->departures, owners->state));
+    const struct node_state *state = owners->state;
+    return time_earlier(time_earlier(majority_deadline(owners), repair_deadline(owners)),
+                        time_earlier(expiry_deadline(&owners->expiry, state),
+                                     owner_removals_deadline(&owners->removals, state)));
 }
 
 bool owners_want_watermark(const struct owners *owners) {
@@ -85,14 +106,14 @@ void owners_member_changed(struct owners *owners) {
 }
 
 void owners_heard(struct owners *owners, uint64_t sender) {
-    inheritance_heard(&owners->inheritance, sender);
+    list_fetch_heard(&owners->repair.fetch, sender);
 }
 
 void owners_receive(struct owners *owners, struct incoming_message *incoming) {
     if (incoming->header.type == MESSAGE_DEPARTURE_QUERY) {
-        departures_receive_query(owners->state, incoming);
+        departure_query_receive(owners->state, incoming);
     } else {
-        majority_receive(owners, incoming);
+        repair_receive(owners, incoming);
     }
 }
 
@@ -101,13 +122,11 @@ void owners_answered(struct owners *owners, const struct identity_answer *answer
 }
 
 void owners_compared(struct owners *owners, uint32_t slot, const struct compared *compared) {
-    owner_sync_compared(&owners->sync, &owners->list, owners->state, owners->host.pulls, slot,
-                        compared);
+    repair_compared(owners, slot, compared);
 }
 
-bool owners_accept_synced(struct owners *owners, const struct update *update,
-                          const struct incoming_message *incoming) {
-    return owner_sync_receive(&owners->sync, owners->state, owners->host.pulls, update, incoming);
+bool owners_accept_synced(const struct owners *owners, const struct update *update) {
+    return dead_records_accept(owners->state, update);
 }
 
 void owners_probe_failed(struct owners *owners) {
@@ -118,13 +137,38 @@ void owners_healed(struct owners *owners) {
     own_side_healed(&owners->side, owners->state);
 }
 
-void owners_paused(struct owners *owners) {
+/* Messages may have been handled before the pause was noticed, as if the list were still
+ * current. */
+void owners_paused(struct owners *owners, uint64_t pause_ns) {
+    struct list_version *version = &owners->list.version;
+    const uint64_t now_ms = node_state_wall_ms(owners->state);
+    version->confirmed_ms =
+        min_of(version->confirmed_ms, now_ms - min_of(now_ms, pause_ns / NS_PER_MS));
+    owners->list.current_ns = TIME_NEVER;
+    list_fetch_end(&owners->repair.fetch, owners->state);
     own_side_paused(&owners->side, owners->state);
+    repair_hurry(owners);
 }
 
 void owners_were_absent(struct owners *owners, uint64_t delay_ns) {
-    inheritance_begin(&owners->inheritance, owners->state, delay_ns);
-    owner_sync_want(&owners->sync, owners->state->now_ns + delay_ns);
+    owners->met_ns = owners->state->now_ns;
+    repair_start(owners, delay_ns);
+}
+
+/* Its table is out of date, so the members that are dead in it may long be back. */
+void owners_rejoined(struct owners *owners) {
+    owners->outnumbered_ns = owners->state->now_ns;
+    owners->list.current_ns = TIME_NEVER;
+    repair_start(owners, 0);
+}
+
+void owners_adopt_storage_policy(struct owners *owners) {
+    storage_policy_adopt(owners);
+    repair_start(owners, 0);
+}
+
+void owners_back_transfers(struct owners *owners) {
+    owners->list.backs_transfers = true;
 }
 
 void owners_source_changed(struct owners *owners, bool is_placed) {
@@ -143,12 +187,6 @@ void owners_source_changed(struct owners *owners, bool is_placed) {
     own_side_update(&owners->side, state);
 }
 
-bool owners_restore_missing(struct owners *owners, const struct missing_member *member) {
-    const bool is_restored = owner_list_inherit(&owners->list, owners->state, member);
-    own_side_update(&owners->side, owners->state);
-    return is_restored;
-}
-
 void owners_stop_awaiting(struct owners *owners, uint64_t wall_ms) {
     struct missing_member *entry;
     for (uint32_t index = 0; (entry = missing_next(&owners->list.missing, &index)) != NULL;) {
@@ -156,7 +194,7 @@ void owners_stop_awaiting(struct owners *owners, uint64_t wall_ms) {
             struct missing_member dead = *entry;
             dead.kind = MISSING_DEAD;
             dead.since_ms = wall_ms;
-            owner_list_update(&owners->list, owners->state, entry, &dead);
+            owner_list_update(&owners->list, owners->state, entry, &dead, "it has not returned");
         }
     }
 }
@@ -180,15 +218,27 @@ const struct side_history *owners_side_history(const struct owners *owners) {
 }
 
 bool owners_are_settling(const struct owners *owners) {
-    return inheritance_is_open(&owners->inheritance, owners->state);
+    return majority_is_settling(owners);
 }
 
 bool owners_may_have_removed(const struct owners *owners) {
     const struct node_state *state = owners->state;
-    const uint64_t met_ns = time_earlier(owners->inheritance.met_ns, state->now_ns);
+    const uint64_t met_ns = time_earlier(owners->met_ns, state->now_ns);
     return state->now_ns - met_ns >= owner_removals_authority_delay_ns(state);
 }
 
+enum removal_limit owners_removal_limit(const struct owners *owners) {
+    return owners->removals.limit;
+}
+
 uint64_t owners_evictable_generation(const struct owners *owners, uint64_t name_hash) {
-    return departures_evictable_generation(owners->state, name_hash);
+    const struct missing_member *entry = missing_find(&owners->list.missing, name_hash);
+    const struct liveness held = merge_held_update(owners->state, name_hash, false).liveness;
+    uint64_t listed = 0;
+    if (entry != NULL) {
+        /* A generation is a start time, so the time of death bounds an unknown one from above. */
+        listed = entry->id.generation != 0 ? entry->id.generation : entry->since_ms;
+    }
+    return held.status == HENGE_LEFT && held.generation >= listed ? 0
+                                                                  : max_of(held.generation, listed);
 }

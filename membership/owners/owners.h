@@ -1,13 +1,25 @@
 /* owners.h - the one owner of the list of owners (state/owner_list.h): who counts toward a
  * majority, which side of a partition this node is on, and which dead owners stay in the ring.
+ * docs/majority.md explains the rules with examples.
  *
  * An installed ring or a managed topology names its owners. In a gossip ring they are the members
  * with a weight.
  *
  *     joins --> newcomer --confirmed--> voter <--dies, returns--> missing --> replaced or evicted
  *
- * A minority must not be able to turn itself into a majority. So a new owner gets its vote, and a
- * dead one is replaced, only once the voters have shown a majority since.
+ * Two invariants govern everything here:
+ *
+ * A minority cannot turn itself into a majority. A new owner gets its vote, and a dead one is
+ * replaced by a new one of its role, only once the voters have shown a majority since
+ * (replacements.h). Time takes no owner off the list, unless ring.forget_dead_ms is set (expiry.h).
+ *
+ * Nodes that know the same live owners soon have the same list. They keep comparing digests, and
+ * fetch each other's list when those differ. A list that a majority has confirmed prevails over its
+ * own earlier versions, and any other two are united (rules/list_rank.h, list_merge.h). A saved
+ * list is ranked like a peer's, unless it has another cluster's label, and is then ignored.
+ *
+ * With the storage policy, a dead owner also stays in the ring until a majority removes it
+ * (owner_removals.h).
  *
  * The object takes events, and hands the decisions that change the member table to its host. Other
  * modules read the list through node_state.owners. Gossip thread only. */
@@ -42,20 +54,21 @@ void owners_answered(struct owners *owners, const struct identity_answer *answer
 /* The member in `slot` has sent a COMPARE. */
 void owners_compared(struct owners *owners, uint32_t slot, const struct compared *compared);
 /* Call this for each update from a peer's table. Returns false if it must not be merged. */
-bool owners_accept_synced(struct owners *owners, const struct update *update,
-                          const struct incoming_message *incoming);
+bool owners_accept_synced(const struct owners *owners, const struct update *update);
 /* A probe has failed in a way that may indicate a partition. */
 void owners_probe_failed(struct owners *owners);
 /* Contact with running members has been restored. Call this before owners_member_changed. */
 void owners_healed(struct owners *owners);
 /* This process was paused for long enough to be declared dead. */
-void owners_paused(struct owners *owners);
+void owners_paused(struct owners *owners, uint64_t pause_ns);
 /* This node has counted an absence, and can catch up after `delay_ns`. */
 void owners_were_absent(struct owners *owners, uint64_t delay_ns);
 /* This node had left or been evicted, and is joining again. */
 void owners_rejoined(struct owners *owners);
 /* Call this just before a running node switches to the storage policy. */
 void owners_adopt_storage_policy(struct owners *owners);
+/* The application has created transfers. */
+void owners_back_transfers(struct owners *owners);
 /* See membership_owners_changed. */
 void owners_source_changed(struct owners *owners, bool is_placed);
 

@@ -2,20 +2,45 @@
  * this folder:
  *
  *     owners.c          creation, events and queries
- *     majority.c        confirmation, and the OWNERS message
+ *     repair.c          compares and merges lists
+ *     majority.c        the phases of a starting node, and confirmation
  *     storage_policy.c  which dead members stay in the ring
- *     saving.c          saves and restores the ring's owners
+ *     saving.c          saves and restores the list
  *     verify.c          the invariants */
 #ifndef MEMBERSHIP_OWNERS_OWNERS_INTERNAL_H
 #define MEMBERSHIP_OWNERS_OWNERS_INTERNAL_H
 
-#include "membership/owners/departures.h"
-#include "membership/owners/inheritance.h"
+#include "membership/owners/dead_records.h"
+#include "membership/owners/expiry.h"
+#include "membership/owners/host.h"
+#include "membership/owners/list_fetch.h"
 #include "membership/owners/own_side.h"
 #include "membership/owners/owner_removals.h"
-#include "membership/owners/owner_sync.h"
-#include "membership/owners/host.h"
 #include "membership/owners/replacements.h"
+#include "membership/owners/saved_votes.h"
+
+enum phase {
+    PHASE_ALONE,    /* this process has met no other member yet */
+    PHASE_FETCHING, /* it has not merged a comparable list yet */
+    PHASE_INFORMED  /* it has, or no peer had one */
+};
+
+struct repair {
+    struct list_fetch fetch;
+    struct dead_records records;
+    struct random random;
+    uint64_t due_ns;         /* of the next comparison */
+    uint64_t missing_digest; /* as of the last step */
+    uint32_t interval_periods;
+    uint32_t query_index; /* see departure_query_send */
+    bool has_answer;
+    /* The COMPARE of an older peer whose list is being fetched. */
+    struct older_peer {
+        uint64_t peer; /* name hash, or 0 */
+        struct list_age age;
+        uint32_t records;
+    } older;
+};
 
 struct owners {
     struct node_state *state;
@@ -23,23 +48,51 @@ struct owners {
     struct owner_list list;
     struct replacements replacements;
     struct own_side side;
-    struct inheritance inheritance;
-    struct departure_queries departures;
-    struct owner_sync sync;
+    struct repair repair;
+    struct expiry expiry;
     struct owner_removals removals;
+    struct saved_votes *saved; /* NULL once this node is informed */
+    bool has_saved_ring;       /* its version also covers the members that are restored with it */
+    enum phase phase;
+    bool knows_side;         /* a peer with a real list has answered */
+    uint64_t waiting_ns;     /* when one last did, or else when the fetching began */
+    uint64_t met_ns;         /* when this node met its cluster or was last absent, or TIME_NEVER */
     uint64_t review_ns;      /* the earliest time for the next review of the list */
-    uint64_t outnumbered_ns; /* the last step without a majority, for the storage policy */
+    uint64_t outnumbered_ns; /* the last step without a majority */
+    uint64_t doubted_ns;     /* when a peer last had a newer list */
 };
+
+/* repair.c */
+
+void repair_step(struct owners *owners);
+uint64_t repair_deadline(const struct owners *owners);
+void repair_receive(struct owners *owners, struct incoming_message *incoming);
+void repair_compared(struct owners *owners, uint32_t slot, const struct compared *compared);
+/* Returns to the shortest interval. */
+void repair_hurry(struct owners *owners);
+/* The same, with the next comparison after `delay_ns`. */
+void repair_start(struct owners *owners, uint64_t delay_ns);
 
 /* majority.c */
 
-void majority_receive(struct owners *owners, struct incoming_message *incoming);
-void majority_step(struct owners *owners, const struct owners_context *context);
+/* These two enter PHASE_FETCHING and PHASE_INFORMED. */
+void majority_fetch(struct owners *owners);
+void majority_informed(struct owners *owners);
+/* A peer whose list is not obsolete has answered a request. */
+void majority_answered(struct owners *owners, const struct wire_owners *page,
+                       const struct list_summary *peer, enum list_rank rank);
+/* See owners_are_settling. */
+bool majority_is_settling(const struct owners *owners);
+/* Returns since when this node has had a majority, or TIME_NEVER. */
+uint64_t majority_since(struct owners *owners);
+/* Brings the list's version up to date. */
+void majority_follow(struct owners *owners);
+void majority_step(struct owners *owners, uint64_t watermark_ns, const struct wire_claim *claim);
 uint64_t majority_deadline(const struct owners *owners);
 
 /* storage_policy.c */
 
 void storage_policy_step(struct owners *owners);
-uint64_t storage_policy_deadline(const struct owners *owners);
+void storage_policy_adopt(struct owners *owners);
 
 #endif

@@ -26,7 +26,8 @@ uint32_t replacements_pending(const struct replacements *replacements) {
     return substitutes;
 }
 
-static struct succession *find_role(const struct replacements *replacements, uint64_t role_hash) {
+static struct role_succession *find_role(const struct replacements *replacements,
+                                         uint64_t role_hash) {
     for (uint32_t i = 0; i < replacements->count; i++) {
         if (replacements->roles[i].role_hash == role_hash) {
             return &replacements->roles[i];
@@ -35,14 +36,15 @@ static struct succession *find_role(const struct replacements *replacements, uin
     return NULL;
 }
 
-static bool is_spare_recent(const struct succession *role, const struct node_state *state) {
+static bool is_spare_recent(const struct role_succession *role, const struct node_state *state) {
     return role->spare_slot != 0 && state->now_ns - role->spare_ns <= OVERLAP_MAX_NS;
 }
 
 /* Returns NULL if out of memory, in which case the dead owner keeps counting. */
-static struct succession *find_or_add_role(struct replacements *replacements,
-                                           const struct node_state *state, uint64_t role_hash) {
-    struct succession *role = find_role(replacements, role_hash);
+static struct role_succession *find_or_add_role(struct replacements *replacements,
+                                                const struct node_state *state,
+                                                uint64_t role_hash) {
+    struct role_succession *role = find_role(replacements, role_hash);
     if (role != NULL) {
         return role;
     }
@@ -58,11 +60,11 @@ static struct succession *find_or_add_role(struct replacements *replacements,
         return NULL;
     }
     replacements->count += index == replacements->count;
-    replacements->roles[index] = (struct succession){.role_hash = role_hash};
+    replacements->roles[index] = (struct role_succession){.role_hash = role_hash};
     return &replacements->roles[index];
 }
 
-static void drop_spare(struct succession *role) {
+static void drop_spare(struct role_succession *role) {
     role->spare_slot = 0;
     role->spare_generation = 0;
 }
@@ -72,12 +74,12 @@ static bool is_vacancy(const struct missing_member *entry) {
 }
 
 /* A saved list may not name the roles. Any substitute then replaces its members. */
-static bool is_vacancy_in(const struct missing_member *entry, const struct succession *role) {
+static bool is_vacancy_in(const struct missing_member *entry, const struct role_succession *role) {
     return is_vacancy(entry) && (entry->role_hash == role->role_hash || entry->role_hash == 0);
 }
 
 /* Stops counting at `max`. */
-static uint32_t count_vacancies(const struct owner_list *list, const struct succession *role,
+static uint32_t count_vacancies(const struct owner_list *list, const struct role_succession *role,
                                 uint32_t max) {
     uint32_t count = 0;
     const struct missing_member *entry;
@@ -88,7 +90,8 @@ static uint32_t count_vacancies(const struct owner_list *list, const struct succ
     return count;
 }
 
-static void note_arrival(struct succession *role, const struct node_state *state, uint32_t slot) {
+static void note_arrival(struct role_succession *role, const struct node_state *state,
+                         uint32_t slot) {
     if (count_vacancies(state->owners, role, role->substitutes + 1) > role->substitutes &&
         !MUTANT(LATE_SUCCESSOR_IGNORED)) {
         role->substitutes++;
@@ -99,8 +102,8 @@ static void note_arrival(struct succession *role, const struct node_state *state
     }
 }
 
-static void note_death(struct succession *role, struct owner_list *list, struct node_state *state,
-                       uint32_t slot) {
+static void note_death(struct role_succession *role, struct owner_list *list,
+                       struct node_state *state, uint32_t slot) {
     /* A spare that is lost along with an owner replaces nothing, whichever dies first. */
     if (slot == role->spare_slot) {
         role->substitutes -= role->spare_generation == 0 && role->substitutes > 0;
@@ -136,10 +139,10 @@ void replacements_follow(struct replacements *replacements, struct owner_list *l
         (is_new_name || was_live) && !state->table.slots[change->slot].is_confirmed;
     /* A substitute is not needed for a member that has returned or was evicted. */
     for (uint32_t i = 0; i < replacements->count; i++) {
-        struct succession *role = &replacements->roles[i];
+        struct role_succession *role = &replacements->roles[i];
         role->substitutes = count_vacancies(list, role, role->substitutes);
     }
-    struct succession *role;
+    struct role_succession *role;
     if (was_owner && !is_owner) {
         if ((role = find_role(replacements, role_hash_of(before))) != NULL) {
             drop_spare(role); /* it has replaced this owner, which withdrew */
@@ -157,23 +160,21 @@ void replacements_follow(struct replacements *replacements, struct owner_list *l
 }
 
 /* `role` is that of the substitute, or NULL if this node has not seen one. */
-static void replace(struct succession *role, struct owner_list *list, struct node_state *state,
+static void replace(struct role_succession *role, struct owner_list *list, struct node_state *state,
                     struct missing_member *entry) {
     struct missing_member replaced = *entry;
     replaced.is_replaced = true;
-    owner_list_update(list, state, entry, &replaced);
+    owner_list_update(list, state, entry, &replaced, "a majority has confirmed its substitute");
     if (role != NULL) {
         role->substitutes--;
     }
 }
 
-/* Nodes adopt each other's replacements, so all must choose the same member. They may have seen the
- * deaths in different orders. */
 static struct missing_member *first_vacancy(const struct missing *missing,
-                                            const struct succession *role, uint64_t before_ns) {
+                                            const struct role_succession *role) {
     struct missing_member *first = NULL, *entry;
     for (uint32_t index = 0; (entry = missing_next(missing, &index)) != NULL;) {
-        if (is_vacancy_in(entry, role) && entry->noted_ns <= before_ns &&
+        if (is_vacancy_in(entry, role) &&
             (first == NULL || entry->id.name_hash < first->id.name_hash)) {
             first = entry;
         }
@@ -181,18 +182,21 @@ static struct missing_member *first_vacancy(const struct missing *missing,
     return first;
 }
 
+/* Nodes unite their replacements, so all must choose the same member, or one substitute would
+ * replace two. They see the deaths of one fault in different orders, and so wait for all of
+ * them. */
 void replacements_confirm(struct replacements *replacements, struct owner_list *list,
                           struct node_state *state, uint64_t before_ns) {
-    for (uint32_t i = 0; i < replacements->count; i++) {
-        struct succession *role = &replacements->roles[i];
+    const bool is_decided =
+        list->groups[GROUP_OWNERS].suspect == 0 || MUTANT(REPLACED_DURING_FAULT);
+    for (uint32_t i = 0; i < replacements->count && is_decided; i++) {
+        struct role_succession *role = &replacements->roles[i];
         struct missing_member *entry;
-        while (role->substitutes > 0 &&
-               (entry = first_vacancy(&list->missing, role, before_ns)) != NULL) {
+        while (role->substitutes > 0 && (entry = first_vacancy(&list->missing, role)) != NULL &&
+               entry->noted_ns <= before_ns) {
             replace(role, list, state, entry);
         }
-        if (before_ns >= list->last_proposal_ns) {
-            role->substitutes = 0;
-        }
+        role->substitutes = count_vacancies(list, role, role->substitutes);
         if (role->substitutes == 0 && role->spare_generation == 0) {
             drop_spare(role);
         }
@@ -205,9 +209,9 @@ void replacements_adopt(struct replacements *replacements, struct owner_list *li
     if (entry == NULL || !is_vacancy(entry) || entry->id.generation > id->generation) {
         return;
     }
-    struct succession *role = NULL;
+    struct role_succession *role = NULL;
     for (uint32_t i = 0; i < replacements->count && role == NULL; i++) {
-        struct succession *candidate = &replacements->roles[i];
+        struct role_succession *candidate = &replacements->roles[i];
         role = candidate->substitutes > 0 && is_vacancy_in(entry, candidate) ? candidate : NULL;
     }
     replace(role, list, state, entry);
@@ -229,7 +233,8 @@ void replacements_expire(struct owner_list *list, struct node_state *state) {
         if (entry->is_replaced && entry->has_weight && !is_in_ring(state, entry)) {
             struct missing_member expired = *entry;
             expired.has_weight = false;
-            owner_list_update(list, state, entry, &expired);
+            owner_list_update(list, state, entry, &expired,
+                              "it was replaced, and is out of the ring");
             forgetting_plan(state, true); /* it may have been listed until now */
         }
     }

@@ -12,7 +12,7 @@
 #include "membership/owners/list_changes.h"
 
 /* The state of one role. */
-struct succession {
+struct role_succession {
     uint64_t role_hash;
     uint32_t substitutes; /* new owners that have not replaced a dead one yet */
     /* The last owner that joined while none was missing. Its generation is 0 once it has become a
@@ -22,7 +22,7 @@ struct succession {
 };
 
 struct replacements {
-    struct succession *roles;
+    struct role_succession *roles;
     uint32_t count, capacity;
 };
 
@@ -35,7 +35,8 @@ uint32_t replacements_pending(const struct replacements *replacements);
 void replacements_follow(struct replacements *replacements, struct owner_list *list,
                          struct node_state *state, const struct member_change *change,
                          bool is_new_name);
-/* Call this with owner_list_confirm. */
+/* Call this with owner_list_confirm, and periodically after that while any substitute is
+ * pending. */
 void replacements_confirm(struct replacements *replacements, struct owner_list *list,
                           struct node_state *state, uint64_t before_ns);
 /* A peer knows that this member has been replaced. */

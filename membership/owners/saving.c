@@ -1,6 +1,7 @@
-/* saving.c - saves the ring's owners, and restores them after a restart
- * (saved_owners.h). */
+/* saving.c - saves the list of owners, and restores it after a restart (state/saved_owners.h). */
 #include "base/hash.h"
+#include "base/min_max.h"
+#include "base/mutant.h"
 #include "membership/protocol/exchange/snapshot.h"
 #include "membership/owners/owners.h"
 #include "membership/owners/owners_internal.h"
@@ -35,8 +36,7 @@ uint64_t owners_saved_digest(const struct owners *owners) {
          slot++) {
         digest += is_saved(state, slot) ? hash_of(member_at(state, slot)) : 0;
     }
-    /* The time of confirmation is saved too, whenever it starts or stops advancing. */
-    return digest != 0 ? digest + (dead_owners_age(state).confirmed_ms == 0) : 0;
+    return digest + saved_votes_digest(state);
 }
 
 static struct update update_of(const struct node_state *state, uint32_t slot) {
@@ -46,8 +46,7 @@ static struct update update_of(const struct node_state *state, uint32_t slot) {
                                         : snapshot_alive_update(member);
 }
 
-struct saved_owners *owners_save(const struct owners *owners, struct memory *memory) {
-    const struct node_state *state = owners->state;
+static size_t ring_size(const struct node_state *state) {
     size_t size = 0;
     for (uint32_t slot = 1; slot < state->table.count; slot++) {
         if (is_saved(state, slot)) {
@@ -55,23 +54,103 @@ struct saved_owners *owners_save(const struct owners *owners, struct memory *mem
             size += wire_update_bytes(&update);
         }
     }
-    struct saved_owners *saved =
-        saved_owners_create(memory, size > 0 ? 3 * sizeof(uint64_t) + size : 0);
-    if (saved == NULL || size == 0) {
-        return saved;
-    }
-    struct bytes_writer writer = bytes_writer_of(saved->bytes, saved->size);
-    bytes_put_u64(&writer, state->settings.ring_parameters);
-    const bool is_current = dead_owners_age(state).confirmed_ms == 0;
-    bytes_put_u64(&writer, is_current ? node_state_wall_ms(state) : state->owners->confirmed_ms);
-    bytes_put_u64(&writer, state->owners->founded_ms);
+    return size > 0 ? 3 * sizeof(uint64_t) + size : 0;
+}
+
+static void put_ring(struct bytes_writer *writer, const struct node_state *state) {
+    const uint64_t founded_ms = dead_owners_founded_ms(state);
+    bytes_put_u64(writer, state->settings.ring_parameters);
+    bytes_put_u64(writer, founded_ms == TIME_NEVER
+                              ? 0
+                              : node_state_wall_ms(state) - node_state_list_age_ms(state));
+    bytes_put_u64(writer, founded_ms);
     for (uint32_t slot = 1; slot < state->table.count; slot++) {
         if (is_saved(state, slot)) {
             const struct update update = update_of(state, slot);
-            wire_update_put(&writer, &update);
+            wire_update_put(writer, &update);
         }
     }
+}
+
+struct saved_owners *owners_save(const struct owners *owners, struct memory *memory) {
+    const struct node_state *state = owners->state;
+    struct saved_owners *saved =
+        saved_owners_create(memory, ring_size(state), saved_votes_size(state));
+    if (saved == NULL) {
+        return NULL;
+    }
+    struct bytes_writer writer = bytes_writer_of(saved->bytes, saved->size);
+    if (saved->ring_size > 0) {
+        put_ring(&writer, state);
+    }
+    if (saved->size > saved->ring_size) {
+        saved_votes_put(&writer, state, hash64(saved->bytes, saved->ring_size));
+    }
     return saved;
+}
+
+/* Restoring. */
+
+/* Call this once the list has all of the owners that it had at this version. */
+static void restore_version(struct owners *owners, struct list_version version) {
+    struct node_state *state = owners->state;
+    struct owner_list *list = &owners->list;
+    /* A time in the future means that the clock is wrong, so the list's age is unknown. */
+    if (version.kind == LIST_BLANK || version.confirmed_ms > node_state_wall_ms(state)) {
+        version = (struct list_version){.lineage = version.lineage, .kind = LIST_UNDATED};
+    }
+    list->version = version;
+    list->current_ns = TIME_NEVER;
+    list->is_forming = owners->saved == NULL || version.kind == LIST_UNDATED;
+    if (owners->saved != NULL && state->table.slots[0].owns_keys) {
+        owner_list_set_vote(list, state, 0, saved_votes_had_vote(owners->saved, state->name_hash));
+    }
+}
+
+/* The list is at least as recent as the start and the death of each of its members. */
+static void restore_undated(struct owners *owners, const struct missing_member *member) {
+    const struct list_version *version = &owners->list.version;
+    uint64_t lineage = max_of(member->id.generation, member->since_ms);
+    if (lineage == 0 || (owners->saved != NULL && owners->saved->is_foreign)) {
+        lineage = node_state_wall_ms(owners->state);
+    } else if (version->kind == LIST_UNDATED) {
+        lineage = max_of(lineage, version->lineage);
+    }
+    owners->list.version = (struct list_version){.lineage = lineage, .kind = LIST_UNDATED};
+    owners->list.current_ns = TIME_NEVER;
+    owners->list.is_forming |= owners->phase != PHASE_INFORMED;
+    repair_hurry(owners);
+}
+
+static bool has_votes(const struct owners *owners) {
+    return owners->saved != NULL && !owners->saved->is_foreign && !MUTANT(VOTES_NOT_SAVED);
+}
+
+bool owners_restore_missing(struct owners *owners, const struct missing_member *member) {
+    struct owner_list *list = &owners->list;
+    const struct missing_member *entry = missing_find(&list->missing, member->id.name_hash);
+    if (member->id.name_hash == owners->state->name_hash ||
+        table_find(&owners->state->table, member->id.name_hash) != NO_SLOT ||
+        (entry != NULL && entry->kind != MISSING_AWAITED)) {
+        return true;
+    }
+    struct missing_member completed = *member;
+    const uint64_t digest = list->missing_digest;
+    /* An owner that the votes lack has joined since they were saved. */
+    if (has_votes(owners) && !saved_votes_complete(owners->saved, &completed)) {
+        completed.is_confirmed = false;
+    }
+    if (!owner_list_add(list, owners->state, &completed, "the saved list has it")) {
+        return false;
+    }
+    if (has_votes(owners) && owners->saved->unrestored == 0) {
+        restore_version(owners, owners->saved->version);
+    } else if (list->missing_digest != digest &&
+               (!owners->has_saved_ring || owners->phase == PHASE_INFORMED)) {
+        restore_undated(owners, member);
+    }
+    own_side_update(&owners->side, owners->state);
+    return true;
 }
 
 /* A removal is final for its incarnation, so only that is restored as it was. */
@@ -90,11 +169,17 @@ static bool restore(struct owners *owners, struct update update, struct record_f
     const struct merge_result result = merge_update(state, &update, fields, MERGE_SYNC, 0);
     record_release(state->store, update.known);
     struct missing_member *entry = missing_find(&state->owners->missing, update.name_hash);
-    if (is_awaited && entry != NULL) {
-        struct missing_member awaited = *entry;
-        awaited.kind = MISSING_AWAITED;
-        awaited.cause = HENGE_CAUSE_MISSING;
-        owner_list_update(&owners->list, state, entry, &awaited);
+    if (entry != NULL) {
+        struct missing_member restored = *entry;
+        if (is_awaited) {
+            restored.kind = MISSING_AWAITED;
+            restored.cause = HENGE_CAUSE_MISSING;
+            restored.id.generation = dead_owner_generation(member_at(state, result.slot));
+        }
+        if (has_votes(owners)) {
+            (void)saved_votes_complete(owners->saved, &restored);
+        }
+        owner_list_update(&owners->list, state, entry, &restored, "the saved ring has it");
     }
     return result.slot != NO_SLOT;
 }
@@ -110,12 +195,8 @@ static bool is_well_formed(struct bytes_reader reader) {
     return !reader.failed;
 }
 
-enum henge_status owners_restore(struct owners *owners, const struct saved_owners *saved) {
+static enum henge_status restore_ring(struct owners *owners, struct bytes_reader reader) {
     struct node_state *state = owners->state;
-    if (saved->size == 0 || !node_state_keeps_dead_owners(state)) {
-        return HENGE_OK;
-    }
-    struct bytes_reader reader = bytes_reader_of(saved->bytes, saved->size);
     const uint64_t ring_parameters = bytes_get_u64(&reader);
     const uint64_t confirmed_ms = bytes_get_u64(&reader);
     const uint64_t founded_ms = bytes_get_u64(&reader);
@@ -125,17 +206,46 @@ enum henge_status owners_restore(struct owners *owners, const struct saved_owner
     if (ring_parameters != state->settings.ring_parameters) {
         return HENGE_CONFLICT;
     }
-    /* A time in the future means that the clock is wrong, so the list's age is unknown. */
-    if (confirmed_ms != 0 && confirmed_ms <= node_state_wall_ms(state)) {
-        owners->list.confirmed_ms = confirmed_ms;
-        owners->list.founded_ms = time_earlier(founded_ms, confirmed_ms);
-    }
     bool is_complete = true;
     struct update update;
     struct record_fields fields;
     while (bytes_left(&reader) > 0 && wire_update_get(&reader, NULL, &update, &fields)) {
         is_complete &= update.name_hash == state->name_hash || restore(owners, update, &fields);
     }
+    owners->has_saved_ring = true;
+    if (is_complete && has_votes(owners)) {
+        restore_version(owners, owners->saved->version);
+    } else if (is_complete && confirmed_ms != 0) {
+        restore_version(owners, dead_owners_version(state, confirmed_ms, founded_ms));
+    } else {
+        restore_undated(owners,
+                        &(struct missing_member){.id.generation = state->table.highest_generation});
+    }
     own_side_update(&owners->side, state);
     return is_complete ? HENGE_OK : HENGE_FULL;
+}
+
+enum henge_status owners_restore(struct owners *owners, const struct saved_owners *saved) {
+    struct node_state *state = owners->state;
+    enum henge_status status = HENGE_OK;
+    saved_votes_release(&owners->saved, state);
+    if (saved->size > saved->ring_size) {
+        const struct bytes_reader votes =
+            bytes_reader_of(saved->bytes + saved->ring_size, saved->size - saved->ring_size);
+        status = saved_votes_parse(votes, state, &owners->saved);
+    }
+    if (owners->saved != NULL && owners->saved->is_foreign && !MUTANT(FOREIGN_LIST_RESTORED)) {
+        return HENGE_CONFLICT;
+    }
+    /* The parts are stored separately, so a crash or an earlier release may have changed just
+     * one. */
+    if (has_votes(owners) && owners->saved->ring_hash != hash64(saved->bytes, saved->ring_size)) {
+        saved_votes_release(&owners->saved, state);
+    }
+    if (saved->ring_size == 0 || !node_state_keeps_dead_owners(state)) {
+        return status;
+    }
+    const enum henge_status ring_status =
+        restore_ring(owners, bytes_reader_of(saved->bytes, saved->ring_size));
+    return ring_status != HENGE_OK ? ring_status : status;
 }

@@ -10,6 +10,8 @@ static void count_live(const struct node_state *state, struct owner_list *expect
             continue;
         }
         const enum group innermost = owner_list_group_of_slot(state->owners, slot);
+        expected->live_digest += innermost >= GROUP_OWNERS ? member->record->name_hash : 0;
+        expected->newcomers_digest += innermost == GROUP_OWNERS ? member->record->name_hash : 0;
         for (enum group group = 0; group <= innermost; group++) {
             expected->groups[group].alive += member->status == HENGE_ALIVE;
             expected->groups[group].suspect += member->status == HENGE_SUSPECT;
@@ -23,6 +25,7 @@ static void count_missing(const struct owner_list *list, const struct missing_me
     if (entry->kind == MISSING_LEFT) {
         return;
     }
+    expected->missing_digest += owner_list_hash_of_entry(list, entry);
     expected->vacancies += entry->has_weight && !entry->is_replaced;
     expected->replaced += entry->has_weight && entry->is_replaced;
     const enum group innermost = owner_list_group_of_entry(list, entry);
@@ -50,6 +53,11 @@ const char *owners_verify(const struct owners *owners) {
     if (memcmp(expected.kinds, list->kinds, sizeof(list->kinds)) != 0 ||
         expected.vacancies != list->vacancies || expected.replaced != list->replaced) {
         return "a count of missing members is wrong";
+    }
+    if (expected.live_digest != list->live_digest ||
+        expected.missing_digest != list->missing_digest ||
+        expected.newcomers_digest != list->newcomers_digest) {
+        return "a digest is wrong";
     }
     return missing_count(&list->missing) > state->settings.members_max
                ? "more members are missing than members_max allows"

@@ -45,15 +45,35 @@ uint64_t dead_owners_digest(const struct node_state *state) {
     return digest;
 }
 
+/* Release 0.6 dates a cluster from its first confirmation, which takes this long. */
+static uint64_t founding_ms(const struct node_state *state) {
+    return time_later(state->settings.removal_delay_ns, node_state_settling_ns(state)) / NS_PER_MS;
+}
+
+uint64_t dead_owners_founded_ms(const struct node_state *state) {
+    const struct list_version *version = &state->owners->version;
+    const uint64_t founded_ms = version->lineage + founding_ms(state);
+    const uint64_t confirmed_ms =
+        node_state_has_current_list(state) ? node_state_wall_ms(state) : version->confirmed_ms;
+    return version->kind == LIST_CONFIRMED && founded_ms <= confirmed_ms ? founded_ms : TIME_NEVER;
+}
+
 struct list_age dead_owners_age(const struct node_state *state) {
-    if (state->owners->confirmed_ms == 0) {
+    const uint64_t founded_ms = dead_owners_founded_ms(state);
+    if (founded_ms == TIME_NEVER) {
         return (struct list_age){UINT64_MAX, UINT64_MAX};
     }
-    /* Only a list that is the majority's now has the age 0, even if the clock was set back. */
-    const uint64_t now_ms = time_later(node_state_wall_ms(state), state->owners->confirmed_ms + 1);
-    return (struct list_age){
-        state->owners->authority_ns <= state->now_ns ? 0 : now_ms - state->owners->confirmed_ms,
-        now_ms - state->owners->founded_ms};
+    return (struct list_age){node_state_list_age_ms(state),
+                             time_later(node_state_wall_ms(state), founded_ms) - founded_ms};
+}
+
+struct list_version dead_owners_version(const struct node_state *state, uint64_t confirmed_ms,
+                                        uint64_t founded_ms) {
+    const uint64_t first_ms = time_earlier(founded_ms, confirmed_ms);
+    return (struct list_version){.lineage = first_ms - time_earlier(first_ms, founding_ms(state)),
+                                 .confirmed_ms = confirmed_ms,
+                                 .kind = LIST_CONFIRMED,
+                                 .is_approximate = true};
 }
 
 /* The record of the generation that died may never have arrived. The one before is dead too. */

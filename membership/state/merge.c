@@ -238,7 +238,7 @@ static bool is_dead_owner(const struct node_state *state, const struct update *u
     if (update->liveness.status != HENGE_DEAD || fields == NULL) {
         return false;
     }
-    /* owner_sync.h has already decided to trust the sender. */
+    /* dead_records.h has already decided to accept it. */
     if (node_state_keeps_dead_owners(state)) {
         return order >= 0 || tombstone->liveness.status == HENGE_DEAD;
     }

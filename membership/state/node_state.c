@@ -35,6 +35,8 @@ void node_state_reconfigure(struct node_state *state, const struct membership_se
     settings->keeps_dead_owners = wanted.keeps_dead_owners;
     settings->dead_shown_ns = wanted.dead_shown_ns;
     settings->dead_owner_ns = wanted.dead_owner_ns;
+    settings->forget_dead_ns = wanted.forget_dead_ns;
+    settings->dead_warning_ns = wanted.dead_warning_ns;
     settings->slow_percent = wanted.slow_percent;
     settings->failing_percent = wanted.failing_percent;
     settings->shedding_members_percent = wanted.shedding_members_percent;

@@ -181,4 +181,27 @@ static inline uint64_t node_state_wall_ms(const struct node_state *state) {
     return state->settings.wall_ms + (state->now_ns - state->wall_ns) / NS_PER_MS;
 }
 
+static inline uint64_t node_state_settling_ns(const struct node_state *state) {
+    return SETTLING_PERIODS * state->settings.probe_period_ns;
+}
+
+/* True if this node's list of owners is the majority's (owners/versions.h). */
+static inline bool node_state_has_current_list(const struct node_state *state) {
+    return state->owners->current_ns <= state->now_ns && node_state_is_active(state);
+}
+
+/* How long ago it last was. Only a current list has the age 0, even if the clock was set back. */
+static inline uint64_t node_state_list_age_ms(const struct node_state *state) {
+    const uint64_t confirmed_ms = state->owners->version.confirmed_ms;
+    return node_state_has_current_list(state)
+               ? 0
+               : time_later(node_state_wall_ms(state), confirmed_ms + 1) - confirmed_ms;
+}
+
+/* ring.forget_dead_ms, or 0 if it does not apply. */
+static inline uint64_t node_state_forget_dead_ns(const struct node_state *state) {
+    const struct owner_list *list = state->owners;
+    return list->is_placed || list->backs_transfers ? 0 : state->settings.forget_dead_ns;
+}
+
 #endif

@@ -41,6 +41,19 @@ enum group owner_list_group_of_entry(const struct owner_list *list,
                            entry->role_hash == hash64_text(record_role(list->table->own.record)));
 }
 
+bool missing_is_shared(const struct missing_member *entry) {
+    return entry->owns_keys && record_identity_is_valid(entry->name, entry->zone, &entry->address);
+}
+
+uint64_t owner_list_hash_of_entry(const struct owner_list *list,
+                                  const struct missing_member *entry) {
+    if (entry->kind == MISSING_LEFT || !missing_is_shared(entry)) {
+        return 0;
+    }
+    const uint64_t standing = list->is_placed ? 0 : entry->is_replaced ? 2 : entry->is_confirmed;
+    return hash64_pair(entry->id.name_hash + standing, entry->id.generation);
+}
+
 enum group owner_list_electorate(const struct owner_list *list) {
     const bool has_owners =
         head_count_total(list->groups[GROUP_OWNERS]) > 0 || MUTANT(MAJORITY_NEEDS_OWNERS);

@@ -7,6 +7,7 @@
 #ifndef MEMBERSHIP_STATE_OWNER_LIST_H
 #define MEMBERSHIP_STATE_OWNER_LIST_H
 
+#include "membership/rules/list_rank.h"
 #include "membership/rules/majority.h"
 #include "membership/state/missing.h"
 #include "membership/state/table.h"
@@ -26,17 +27,18 @@ struct owner_list {
     struct missing missing;
     uint32_t kinds[MISSING_KINDS]; /* the number of entries of each kind */
     uint32_t vacancies, replaced;  /* the entries that have a weight, by is_replaced */
-    uint32_t uncorroborated;       /* the entries of owners that have that mark */
     uint32_t changes;              /* of the entries; wraps around */
     bool is_placed;                /* an installed ring or a managed topology names the owners */
-    bool is_forming;               /* new owners need no confirmation yet */
-    uint64_t first_owner_ns;       /* when the list last ceased to be empty */
+    bool is_forming;               /* this node cannot tell who is new, so every owner votes */
     /* The changes that await confirmation. The first is TIME_NEVER if there are none. */
     uint64_t first_proposal_ns, last_proposal_ns;
-    /* These three belong to owner_sync.h. */
-    uint64_t authority_ns; /* from when its list of dead owners is the majority's, or TIME_NEVER */
-    uint64_t confirmed_ms; /* when it last was, by the wall clock, or 0 */
-    uint64_t founded_ms;   /* when it first was, on any node, or TIME_NEVER */
+    struct list_version version;
+    uint64_t
+        current_ns; /* from when it is the majority's list (owners/versions.h), or TIME_NEVER */
+    uint64_t majority_ns; /* the start of the majority that this time is based on */
+    /* Sums of hashes, which are equal on two nodes that agree on those members. */
+    uint64_t live_digest, newcomers_digest, missing_digest;
+    bool backs_transfers; /* the node holds data, so ring.forget_dead_ms does not apply */
 };
 
 /* Includes a member that has temporarily shed its keys because it is unhealthy. */
@@ -53,6 +55,12 @@ static inline bool owner_list_includes(const struct owner_list *list, enum group
                                        uint32_t slot) {
     return group <= owner_list_group_of_slot(list, slot);
 }
+
+/* Whether peers get to see the entry. An application can restore some that they would reject. */
+bool missing_is_shared(const struct missing_member *entry);
+/* The entry's part of missing_digest. */
+uint64_t owner_list_hash_of_entry(const struct owner_list *list,
+                                  const struct missing_member *entry);
 
 /* The group whose majority decides: the voters, or all members of a cluster without owners. */
 enum group owner_list_electorate(const struct owner_list *list);

@@ -1,11 +1,12 @@
-/* membership/state/saved_owners.h - the other owners of the ring, as bytes for the next start.
+/* membership/state/saved_owners.h - the list of owners, as bytes for the next start. There are
+ * two parts, either of which may be empty: the ring, and then the votes (owners/saved_votes.h).
  *
  * With the storage policy, a node must not take itself for the whole cluster after a restart, or
  * the first member to return from a power failure would be given every key. So it starts with the
- * owners that it last knew, all DEAD until it hears from them.
+ * ring that it last knew, whose other owners are DEAD until it hears from them:
  *
  *     u64  hash of the ring parameters
- *     u64  when the list was last the majority's (owner_sync.h), in ms since 1970, or 0
+ *     u64  when the list was last the majority's, in ms since 1970, or 0
  *     u64  when it first was; ignored if it never was
  *     ...  an update with a record for each live or listed owner (wire.h)
  *
@@ -17,15 +18,19 @@
 #include "base/memory.h"
 
 struct saved_owners {
-    size_t size; /* 0: there is no other owner to keep */
+    size_t size;      /* 0: there is no other owner to keep */
+    size_t ring_size; /* of the first part */
     uint8_t bytes[];
 };
 
 /* The bytes are uninitialized. Returns NULL if out of memory. */
-static inline struct saved_owners *saved_owners_create(struct memory *memory, size_t size) {
+static inline struct saved_owners *saved_owners_create(struct memory *memory, size_t ring_size,
+                                                       size_t votes_size) {
+    const size_t size = ring_size + votes_size;
     struct saved_owners *saved = memory_alloc(memory, sizeof(*saved) + size, HENGE_MEMORY_RING);
     if (saved != NULL) {
         saved->size = size;
+        saved->ring_size = ring_size;
     }
     return saved;
 }
@@ -39,7 +44,7 @@ static inline void saved_owners_destroy(struct memory *memory, struct saved_owne
 
 /* The hash of the ring's parameters in a list that 0.6.0 has saved, or 0 if the list is empty. */
 static inline uint64_t saved_owners_ring_parameters(const struct saved_owners *saved) {
-    struct bytes_reader reader = bytes_reader_of(saved->bytes, saved->size);
+    struct bytes_reader reader = bytes_reader_of(saved->bytes, saved->ring_size);
     return bytes_get_u64(&reader);
 }
 

@@ -65,6 +65,11 @@ struct membership_settings {
     /* How long it stays, if possible, when the table is nearly full, since it may still be in the
      * ring. */
     uint64_t dead_owner_ns;
+    uint64_t forget_dead_ns; /* after which a dead owner stops counting; 0: never */
+    uint64_t
+        dead_warning_ns; /* how long health names a dead member that does not count; 0: always */
+    /* A saved list with any other label belongs to another cluster. */
+    uint64_t label_hash, accepted_label_hash;
     uint32_t slow_percent, failing_percent, shedding_members_percent; /* load_shedding.h */
     bool starts_not_serving;          /* see membership_set_serving */
     uint32_t shared[SHARED_SETTINGS]; /* as configured; only compared */
@@ -99,6 +104,14 @@ struct broadcast_message {
     uint64_t sequence;
     const uint8_t *payload; /* valid during the call */
     size_t payload_bytes;
+};
+
+/* A change of the list of owners, in words for the log. */
+struct listing_change {
+    const char *name;
+    const char *standing; /* what the member now is, such as "a voter" */
+    const char *reason;
+    bool is_routine; /* it is part of this node's start */
 };
 
 /* The callbacks of a membership, which may call only its functions. on_change is called once per
@@ -145,6 +158,8 @@ struct membership_observer {
     /* A dead member turns out to have left or been evicted, and is no longer missed. May be
      * NULL. */
     void (*on_removed)(void *context, const struct missing_member *member, bool is_evicted);
+    /* The list of owners has changed for one member. May be NULL. */
+    void (*on_listed)(void *context, const struct listing_change *change);
     /* This node's table and a peer's have converged after a change, which reached one of them
      * `apart_ns` before the other. May be NULL. */
     void (*on_convergence)(void *context, uint64_t apart_ns);

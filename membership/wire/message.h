@@ -36,7 +36,7 @@ enum message_type {
     MESSAGE_COMPARE,              /* comparison.h */
     MESSAGE_LOCATE,               /* on streams only: seed_locator.h */
     MESSAGE_TOPOLOGY,             /* body in ring_wire.h */
-    MESSAGE_DEPARTURE_QUERY = 23, /* body in departures.h */
+    MESSAGE_DEPARTURE_QUERY = 23, /* body in older_lists.h */
     MESSAGE_STORE = 24,           /* between two struct henge_transfers: core/roles/store_link.h */
     MESSAGE_OWNERS = 25,          /* body in owners_wire.h */
     /* Detector channel; bodies in probe_wire.h, which relies on this order. */

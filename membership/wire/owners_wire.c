@@ -4,15 +4,27 @@
 #include "base/hash.h"
 #include <string.h>
 
-enum { IS_SETTLED = 1, IS_MINORITY = 2 };
-enum { HAS_WEIGHT = 1, IS_CONFIRMED = 2, IS_REPLACED = 4 };
+enum { IS_SETTLED = 1, IS_MINORITY = 2, OMITS_LIST = 4, OMITS_NEWCOMERS = 8, IS_REPLY = 16 };
+enum { HAS_WEIGHT = 1, IS_CONFIRMED = 2, IS_REPLACED = 4, IS_AWAITED = 8 };
+enum {
+    KIND_BITS = 3,
+    IS_APPROXIMATE = 4,
+    IS_FETCHING = 8,
+    IS_FORMING = 16,
+    HAS_MAJORITY = 32,
+    KEEPS_RECORDS = 64
+};
 enum { HEADER_BYTES = 16, ITEM_HEADER_BYTES = 2 };
 
 static void put_header(struct bytes_writer *writer, const struct wire_owners *message,
                        size_t items_bytes) {
     bytes_put_u8(writer, message->kind);
-    bytes_put_u8(writer, (uint8_t)((message->is_settled ? IS_SETTLED : 0) |
-                                   (message->is_minority ? IS_MINORITY : 0)));
+    bytes_put_u8(writer,
+                 (uint8_t)((message->is_settled ? IS_SETTLED : 0) |
+                           (message->is_minority ? IS_MINORITY : 0) |
+                           (message->kind == OWNERS_PAGE && !message->has_list ? OMITS_LIST : 0) |
+                           (message->omits_newcomers ? OMITS_NEWCOMERS : 0) |
+                           (message->is_reply ? IS_REPLY : 0)));
     bytes_put_u32(writer, message->voters);
     bytes_put_u32(writer, message->cursor);
     bytes_put_u32(writer, message->next_cursor);
@@ -28,16 +40,58 @@ void wire_owners_finish(struct bytes_writer header, const struct bytes_writer *w
     put_header(&header, message, bytes_written(writer) - bytes_written(&header) - HEADER_BYTES);
 }
 
+void wire_summary_put(struct bytes_writer *writer, const struct list_summary *summary) {
+    const struct list_version *version = &summary->version;
+    bytes_put_u8(writer, (uint8_t)(version->kind | (version->is_approximate ? IS_APPROXIMATE : 0) |
+                                   (summary->is_fetching ? IS_FETCHING : 0) |
+                                   (summary->is_forming ? IS_FORMING : 0) |
+                                   (summary->has_majority ? HAS_MAJORITY : 0) |
+                                   (summary->keeps_records ? KEEPS_RECORDS : 0)));
+    bytes_put_u64(writer, version->lineage);
+    bytes_put_u64(writer, summary->age_ms);
+    bytes_put_u64(writer, version->forgotten_ms);
+    bytes_put_u32(writer, summary->forget_dead_ms);
+    bytes_put_u64(writer, summary->live);
+    bytes_put_u64(writer, summary->votes);
+    bytes_put_u32(writer, summary->evictions);
+    bytes_put_u32(writer, summary->records);
+}
+
+static void get_summary(struct bytes_reader *reader, struct list_summary *summary) {
+    const uint8_t flags = bytes_get_u8(reader);
+    summary->version.kind = flags & KIND_BITS;
+    summary->version.is_approximate = (flags & IS_APPROXIMATE) != 0;
+    summary->is_fetching = (flags & IS_FETCHING) != 0;
+    summary->is_forming = (flags & IS_FORMING) != 0;
+    summary->has_majority = (flags & HAS_MAJORITY) != 0;
+    summary->keeps_records = (flags & KEEPS_RECORDS) != 0;
+    summary->version.lineage = bytes_get_u64(reader);
+    summary->age_ms = bytes_get_u64(reader);
+    summary->version.forgotten_ms = bytes_get_u64(reader);
+    summary->forget_dead_ms = bytes_get_u32(reader);
+    summary->live = bytes_get_u64(reader);
+    summary->votes = bytes_get_u64(reader);
+    summary->evictions = bytes_get_u32(reader);
+    summary->records = bytes_get_u32(reader);
+}
+
 bool wire_owners_get(struct bytes_reader *reader, struct wire_owners *message_out) {
-    message_out->kind = bytes_get_u8(reader);
+    *message_out = (struct wire_owners){.kind = bytes_get_u8(reader)};
     const uint8_t flags = bytes_get_u8(reader);
     message_out->is_settled = (flags & IS_SETTLED) != 0;
     message_out->is_minority = (flags & IS_MINORITY) != 0;
+    message_out->has_list = (flags & OMITS_LIST) == 0;
+    message_out->omits_newcomers = (flags & OMITS_NEWCOMERS) != 0;
+    message_out->is_reply = (flags & IS_REPLY) != 0;
     message_out->voters = bytes_get_u32(reader);
     message_out->cursor = bytes_get_u32(reader);
     message_out->next_cursor = bytes_get_u32(reader);
     const uint16_t items_bytes = bytes_get_u16(reader);
     const uint8_t *first_item = bytes_get(reader, items_bytes);
+    message_out->has_summary = bytes_left(reader) >= WIRE_SUMMARY_BYTES;
+    if (message_out->has_summary) {
+        get_summary(reader, &message_out->summary);
+    }
     if (reader->failed) {
         return false;
     }
@@ -70,7 +124,8 @@ bool wire_owner_put(struct bytes_writer *writer, const struct wire_owner *item) 
         bytes_put_u32(&body, item->age_ms);
         bytes_put_u8(&body, (uint8_t)((item->has_weight ? HAS_WEIGHT : 0) |
                                       (item->is_confirmed ? IS_CONFIRMED : 0) |
-                                      (item->is_replaced ? IS_REPLACED : 0)));
+                                      (item->is_replaced ? IS_REPLACED : 0) |
+                                      (item->is_awaited ? IS_AWAITED : 0)));
         bytes_put_u64(&body, item->role_hash);
         wire_address_put(&body, &item->address);
         put_text(&body, item->name);
@@ -103,6 +158,7 @@ static void get_missing(struct bytes_reader *body, struct wire_owner *item) {
     item->has_weight = (flags & HAS_WEIGHT) != 0;
     item->is_confirmed = (flags & IS_CONFIRMED) != 0;
     item->is_replaced = (flags & IS_REPLACED) != 0;
+    item->is_awaited = (flags & IS_AWAITED) != 0;
     item->role_hash = bytes_get_u64(body);
     wire_address_get(body, &item->address);
     get_text(body, item->name, sizeof(item->name));

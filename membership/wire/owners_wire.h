@@ -1,9 +1,10 @@
 /* membership/wire/owners_wire.h - the OWNERS message, which passes on the part of the list of
- * owners that the member table lacks (inheritance.h). The conventions of wire.h apply.
+ * owners that the member table lacks (owners/list_fetch.h). The conventions of wire.h apply.
  *
  *     u8   kind
- *     u8   only in a page: bit 0: the sender has a majority, and nothing is in doubt;
- *          bit 1: it is in a minority
+ *     u8   in a page: bit 0: the sender has a majority, and nothing is in doubt; bit 1: it is in
+ *          a minority; bit 2: the list is not wanted, and is omitted; bit 3: its newcomers are
+ *          in a request: bit 4: it follows a request of the receiver, which starts no other
  *     u32  only in a page: the number of voters, live or not; 0 until the sender has a list
  *     u32  cursor: where this page starts; 0 for the first
  *     u32  in a request: members that have been missing for fewer ms may be omitted
@@ -17,36 +18,47 @@
  *          EVICTED, DEAD and LEFT:  u32 ms since that happened
  *          EVICTED:        u64 name hash of the member on which the eviction was issued
  *          DEAD and LEFT:  u8 bit 0: it has a weight; bit 1: it is confirmed; bit 2: it is replaced
+ *                          bit 3: it is awaited after a restart
  *                          u64 role hash, 19 address, u8 n and n bytes name, likewise the zone
+ *     ...  in a request or a page, the summary of the sender's list (rules/list_rank.h):
+ *          u8   bits 0 and 1: enum list_kind; bit 2: the lineage is approximate; bit 3: fetching;
+ *               bit 4: forming; bit 5: it has a majority; bit 6: it keeps the records of the dead
+ *          u64  lineage, u64 ms since the confirmation, u64 when it last forgot an owner
+ *          u32  ring.forget_dead_ms
+ *          u64  digest of the live owners, u64 of the votes
+ *          u32  digest of the evictions, u32 of the records
  *
- * Unknown kinds, and trailing bytes of an item or the message, belong to a later version and are
- * skipped. */
+ * Release 0.6 sends no summary, and gets none. Unknown kinds, and trailing bytes of an item or the
+ * message, belong to a later version and are skipped. */
 #ifndef MEMBERSHIP_WIRE_OWNERS_WIRE_H
 #define MEMBERSHIP_WIRE_OWNERS_WIRE_H
 
+#include "membership/rules/list_rank.h"
 #include "membership/wire/wire.h"
 
 enum owners_kind {
     OWNERS_REQUEST,
     OWNERS_PAGE,
-    OWNERS_REPLACEMENTS /* answers a DEPARTURE_QUERY, with OWNER_REPLACED items */
+    OWNERS_REPLACEMENTS /* with OWNER_REPLACED items: owners/corrections.h */
 };
 
 struct wire_owners {
     uint8_t kind; /* enum owners_kind */
-    bool is_settled, is_minority;
+    bool is_settled, is_minority, has_list, omits_newcomers, is_reply;
     uint32_t voters;
     uint32_t cursor;
     union {
         uint32_t age_min_ms, next_cursor;
     };
+    bool has_summary; /* only set by wire_owners_get */
+    struct list_summary summary;
 };
 
 enum owner_item_kind { OWNER_NEWCOMER, OWNER_REPLACED, OWNER_EVICTED, OWNER_DEAD, OWNER_LEFT };
 
 struct wire_owner {
     uint8_t kind; /* enum owner_item_kind */
-    bool has_weight, is_confirmed, is_replaced;
+    bool has_weight, is_confirmed, is_replaced, is_awaited;
     uint32_t age_ms;
     uint64_t name_hash, generation, evictor, role_hash;
     struct henge_address address;
@@ -57,6 +69,9 @@ void wire_owners_put(struct bytes_writer *writer, const struct wire_owners *mess
 /* Call this after the last item. `header` is a copy of the writer from before wire_owners_put. */
 void wire_owners_finish(struct bytes_writer header, const struct bytes_writer *writer,
                         const struct wire_owners *message);
+enum { WIRE_SUMMARY_BYTES = 53 };
+/* Call this last. */
+void wire_summary_put(struct bytes_writer *writer, const struct list_summary *summary);
 /* Also validates the items, and narrows the reader to them. */
 bool wire_owners_get(struct bytes_reader *reader, struct wire_owners *message_out);
 /* Returns false, and leaves the writer as it was, if the item does not fit. */

@@ -8,7 +8,7 @@ name: henge
 x-node: &node
   image: henge
   pull_policy: never
-  environment: {HENGE_JOIN: "n1:7946,n2:7946,n3:7946"}
+  environment: {HENGE_JOIN: "n1:7946,n2:7946,n3:7946", HENGE_RING_FORGET_DEAD_MS: 10m}
   volumes: ["key:/etc/henge:ro"]
   depends_on: {keygen: {condition: service_completed_successfully}}
   read_only: true

@@ -52,6 +52,8 @@ spec:
           args: [--join, "henge:7946", --http, "0.0.0.0:7980"]
           envFrom: [{configMapRef: {name: henge-settings, optional: true}}]
           env:
+            - name: HENGE_RING_FORGET_DEAD_MS # a cache recovers by itself after losing half of its pods
+              value: 10m
             - name: HENGE_ZONE # puts replicas on different machines; the entrypoint shortens long names
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
           readinessProbe:

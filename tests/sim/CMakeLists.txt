@@ -35,5 +35,11 @@ henge_sim_test(sim_swarm TIER ci PROGRAM henge_sim ARGUMENTS --swarm --seeds ${s
 
 # Histories of maintenance: their judge, and their command line.
 henge_unit_test(test_history_judge TIER quick SOURCES test_history_judge.c LINK sim_history)
+foreach(name quick-restarts missed-deployments cache-of-two new-names other-role foreign-disk)
+    henge_sim_test(sim_history_${name} TIER ci SANITIZED long
+        PROGRAM henge_sim ARGUMENTS --history --scenario ${name} --seeds 2)
+endforeach()
+henge_seeds(seeds 80)
+henge_sim_test(sim_history TIER ci PROGRAM henge_sim ARGUMENTS --history --seeds ${seeds})
 henge_sim_test(sim_history_command TIER ci SANITIZED long
     SCRIPT history.sh ARGUMENTS ${PROJECT_BINARY_DIR}/tools/henge-sim ${PROJECT_SOURCE_DIR})

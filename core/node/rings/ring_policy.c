@@ -54,3 +54,8 @@ uint64_t ring_policy_dead_owner_ns(const struct henge_config *config) {
                                 (uint64_t)REMOVAL_PERIODS * config->probe_period_ms;
     return config->ring_removal_delay_ms > 0 ? removed_ms * NS_PER_MS : 0;
 }
+
+bool ring_policy_holds_data(const struct henge_config *config) {
+    return config->ring_policy == HENGE_RING_POLICY_STORAGE || config->ring_removal_delay_ms > 0 ||
+           config->ring_await_data != 0;
+}

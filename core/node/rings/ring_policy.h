@@ -30,4 +30,7 @@ uint64_t ring_policy_next_removal_ns(const struct table *table, uint64_t removal
  * without a removal delay. */
 uint64_t ring_policy_dead_owner_ns(const struct henge_config *config);
 
+/* Returns whether the settings are those of members that hold data, rather than of a cache. */
+bool ring_policy_holds_data(const struct henge_config *config);
+
 #endif

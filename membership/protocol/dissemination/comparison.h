@@ -48,7 +48,7 @@ struct comparison {
     struct difference *differences; /* DIFFERENCES_MAX; NULL until a member differs */
 };
 
-/* What a peer's COMPARE says. The last three fields are for owner_sync.h. */
+/* What a peer's COMPARE says. The last three fields are for the list of owners. */
 struct compared {
     bool has_other_ring;
     bool lists_dead_owners;

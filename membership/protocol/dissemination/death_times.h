@@ -10,7 +10,7 @@
  *
  * Times from any other source are used only for members that this node does not know, because the
  * sender may have been partitioned itself. Idle without a removal delay, and with the storage
- * policy, which uses owner_sync.h instead. Gossip thread only. */
+ * policy, which uses dead_records.h instead. Gossip thread only. */
 #ifndef MEMBERSHIP_PROTOCOL_DISSEMINATION_DEATH_TIMES_H
 #define MEMBERSHIP_PROTOCOL_DISSEMINATION_DEATH_TIMES_H
 

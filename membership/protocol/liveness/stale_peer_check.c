@@ -1,5 +1,6 @@
 /* stale_peer_check.c - see stale_peer_check.h. */
 #include "membership/protocol/liveness/stale_peer_check.h"
+#include "base/mutant.h"
 #include "membership/state/node_state.h"
 
 static bool is_remembered(const struct node_state *state, uint64_t name_hash) {
@@ -7,10 +8,19 @@ static bool is_remembered(const struct node_state *state, uint64_t name_hash) {
            tombstones_find(&state->tombstones, name_hash) != NULL;
 }
 
-/* True if this node has run for longer than tombstones are kept. A younger one has forgotten
- * nothing. */
+/* True if this node has run for longer than tombstones are kept. */
 static bool may_have_forgotten(const struct node_state *state) {
     return state->now_ns - state->created_ns > state->settings.tombstone_ns;
+}
+
+/* True if the process is so old that this node would know it, had it stayed in the cluster. It may
+ * have left before this node started. A new cluster is still finding its members. */
+static bool predates_memory(const struct node_state *state, const struct update *update) {
+    const bool is_old = update->liveness.generation < member_generation(member_own(state)) ||
+                        !stale_peer_check_is_recent(state, update);
+    return is_old && state->owners->version.kind == LIST_CONFIRMED &&
+           missing_find(&state->owners->missing, update->name_hash) == NULL &&
+           !MUTANT(OLDER_MEMBERS_UNVERIFIED);
 }
 
 static bool is_newcomer(const struct node_state *state, uint64_t name_hash) {
@@ -25,8 +35,11 @@ bool stale_peer_check_holds_back(struct identity_queries *queries, struct node_s
                                  const struct update *update, const struct record_fields *fields,
                                  uint64_t sender) {
     if (fields == NULL || update->liveness.status >= HENGE_DEAD || update->name_hash == sender ||
-        !may_have_forgotten(state) || is_remembered(state, update->name_hash) ||
-        !is_newcomer(state, sender)) {
+        is_remembered(state, update->name_hash)) {
+        return false;
+    }
+    if (!predates_memory(state, update) &&
+        !(may_have_forgotten(state) && is_newcomer(state, sender))) {
         return false;
     }
     state->counters.stale_peer_check_asked +=

@@ -1,13 +1,13 @@
-/* stale_peer_check.h - verifies members reported by a peer that was away for
- * longer than tombstones are kept.
+/* stale_peer_check.h - verifies members reported by a peer that was away for longer than this node
+ * remembers.
  *
  *     stale peer: "X is alive"  ->  X is not merged  ->  query X  ->  merge its reply
  *
- * Such a peer may consider a member ALIVE that died and was forgotten here long ago. Its records of
- * unknown members are therefore not merged, and each of those members is queried directly instead
- * (identity_query.h). At most IDENTITY_QUERIES_MAX queries are outstanding; the next sync reports
- * the rest again. A peer's own record needs no verification, and neither do the records from an
- * explicit join. */
+ * Such a peer may consider a member ALIVE that has left, or has died and been forgotten. That
+ * member would become an owner again. So the peer's records of unknown members are not merged, and
+ * each of those members is queried directly instead (identity_query.h). At most
+ * IDENTITY_QUERIES_MAX queries are outstanding; the next sync reports the rest again. A peer's own
+ * record needs no verification, and neither do the records from an explicit join. */
 #ifndef MEMBERSHIP_PROTOCOL_LIVENESS_STALE_PEER_CHECK_H
 #define MEMBERSHIP_PROTOCOL_LIVENESS_STALE_PEER_CHECK_H
 

@@ -152,7 +152,8 @@ static void split_and_heal(int members, int minority) {
         (void)conditions_of(0);
         cr_assert_null(strstr(remedies, "evict h"), "after %d ms: %s", ms, remedies);
     }
-    cr_expect_not_null(strstr(remedies, "only if they are gone for good, 'henge evict --dead'"));
+    cr_expect_not_null(strstr(remedies, "not just partitioned, 'henge evict --dead --yes'"));
+    cr_expect_not_null(strstr(remedies, "ring.forget_dead_ms"));
     expect_sides(minority);
     cr_expect(next_event(HENGE_PARTITIONED).is_partitioned);
     hosts_run(LONG_MS);

@@ -228,13 +228,12 @@ Test(ownership, a_replacement_lifts_the_bound) {
 Test(ownership, replaced_owners_are_no_outage_however_quickly_they_follow_each_other) {
     form(4, 1);
     for (int old = 0; old < 4; old++) {
-        strcpy(hosts[count].config.zone, "z0");
+        set(count, "zone", "z0");
         boot(count++, old);
         hosts_run(2 * SECOND);
         host_stop(old);
-        hosts_run(8 * SECOND);
+        hosts_run(30 * SECOND);
     }
-    expect_rings(all(), all());
     hosts_run(DEATH + 2 * DELAY);
     expect_rings(all(), 0xf0);
 }

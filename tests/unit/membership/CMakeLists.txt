@@ -20,7 +20,7 @@ henge_unit_test(test_membership TIER quick
         ${PROJECT_SOURCE_DIR}/tests/support/cluster_network.c
     LINK membership m)
 henge_unit_test(test_majority_rules TIER quick
-    SOURCES majority/test_absences.c majority/test_departures.c majority/test_inheritance.c
+    SOURCES majority/test_absences.c majority/test_departures.c majority/test_list_exchange.c
         majority/test_notices.c majority/test_own_side.c majority/test_owner_list.c
         majority/test_replacements.c majority/test_stale_reports.c majority/test_tables.c
         majority/test_owners_wire.c majority/test_removal_limits.c majority/scripted_peers.c

@@ -94,7 +94,10 @@ Test(stale_peer_check, only_records_of_others_from_stale_peers_are_held_back) {
 
     cluster = of_a_stranger(704, 100 * NS_PER_S);
     tell_records(cluster, 0, 1, 21);
-    cr_assert_not_null(cluster_look(cluster, 0, 21), "a member is no stranger");
+    cr_assert_null(cluster_look(cluster, 0, 21), "no peer vouches for a process that old");
+    cluster_start(cluster, 22, 0, node_state_wall_ms(&cluster->nodes[0].membership->state));
+    tell_records(cluster, 0, 1, 22);
+    cr_assert_not_null(cluster_look(cluster, 0, 22), "a member is no stranger");
     cluster_destroy(cluster);
 }
 

@@ -29,8 +29,8 @@ static void begin(void) {
 }
 
 static void end(void) {
-    static const char *const suffixes[] = {"generation", "peers", "peer_ids",
-                                           "place",      "ring",  "installed"};
+    static const char *const suffixes[] = {"generation", "peers",     "peer_ids", "place",
+                                           "ring",       "installed", "votes"};
     char path[DATA_PATH_BYTES];
     henge_runtime_destroy(runtime);
     for (size_t i = 0; i < sizeof(suffixes) / sizeof(suffixes[0]); i++) {

@@ -160,8 +160,7 @@ void start(uint32_t members) {
 void form(uint32_t members) {
     start(members);
     run(0);
-    skip(100 * SECOND);
-    run(SECOND);
+    run(101 * SECOND);
     clear_sent();
 }
 
@@ -185,9 +184,8 @@ static uint64_t step(void) {
                                                .update.name_hash = query->name_hash};
         own_side_answered(&node->owners->side, &answer);
     }
-    return time_earlier(time_earlier(answered_ns, majority_deadline(node->owners)),
-                        time_earlier(departures_deadline(&node->owners->departures, self),
-                                     return_notices_deadline(&node->return_notices)));
+    return time_earlier(time_earlier(answered_ns, owners_deadline(node->owners)),
+                        return_notices_deadline(&node->return_notices));
 }
 
 void run(uint64_t duration_ms) {
@@ -292,9 +290,22 @@ void for_each(uint32_t first, uint32_t last, void (*action)(uint32_t number)) {
     }
 }
 
+struct missing_member missing_member_of(const struct wire_owner *item) {
+    return (struct missing_member){.id = {item->name_hash, item->generation},
+                                   .name = item->name,
+                                   .zone = item->zone,
+                                   .role_hash = item->role_hash,
+                                   .since_ns = self->now_ns - item->age_ms * NS_PER_MS,
+                                   .since_ms = node_state_wall_ms(self) - item->age_ms,
+                                   .address = item->address,
+                                   .is_inherited = true,
+                                   .has_weight = item->has_weight,
+                                   .is_confirmed = item->is_confirmed};
+}
+
 void restore(uint32_t number, enum missing_kind kind) {
     const struct wire_owner item = item_of(number, OWNER_DEAD);
-    struct missing_member member = inheritance_entry_of(self, &item);
+    struct missing_member member = missing_member_of(&item);
     member.kind = (uint8_t)kind;
     member.role_hash = 0;
     member.is_uncorroborated = true;
@@ -327,6 +338,7 @@ void deliver_update(uint32_t sender, const struct update *update) {
 void deliver_owners(uint32_t sender, struct wire_owners message, const struct wire_owner *items,
                     size_t count) {
     struct bytes_writer writer = message_from(sender, MESSAGE_OWNERS);
+    message.has_list = true;
     if (message.voters == 0) {
         message.voters = head_count_total(self->owners->groups[GROUP_VOTERS]);
     }
@@ -336,6 +348,9 @@ void deliver_owners(uint32_t sender, struct wire_owners message, const struct wi
         cr_assert(wire_owner_put(&writer, &items[i]));
     }
     wire_owners_finish(header, &writer, &message);
+    if (message.has_summary) {
+        wire_summary_put(&writer, &message.summary);
+    }
     deliver(sender, &writer);
 }
 

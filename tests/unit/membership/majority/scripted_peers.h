@@ -1,7 +1,7 @@
 /* scripted_peers.h - one real membership, whose peers the test plays.
  *
- * The node is member 0, and a period is one second. Only the timers of the list of owners, the
- * departure queries and the return notices run, so no status changes unless the test changes it.
+ * The node is member 0, and a period is one second. Only the timers of the list of owners
+ * and the return notices run, so no status changes unless the test changes it.
  * Peers answer quorum checks, and nothing else. Ranges of members include both ends. */
 #ifndef TESTS_UNIT_MEMBERSHIP_MAJORITY_SCRIPTED_PEERS_H
 #define TESTS_UNIT_MEMBERSHIP_MAJORITY_SCRIPTED_PEERS_H
@@ -52,7 +52,7 @@ extern struct environment environment;
 
 /* Resets everything, and starts a node that knows `members` owners, including itself. */
 void start(uint32_t members);
-/* The same, and runs until the node has stopped inheriting. */
+/* The same, and runs until the node has a current list. */
 void form(uint32_t members);
 void stop(void);
 /* Steps the node now, and at each of its deadlines. */
@@ -82,6 +82,8 @@ void evict(uint32_t number);
 void forget(uint32_t number);
 void silence(uint32_t number);
 void for_each(uint32_t first, uint32_t last, void (*action)(uint32_t number));
+/* Its strings point into the item. */
+struct missing_member missing_member_of(const struct wire_owner *item);
 /* Adds a voter from a saved member list. */
 void restore(uint32_t number, enum missing_kind kind);
 

@@ -142,12 +142,12 @@ Test(absences, a_peer_that_has_only_missed_a_restart_speaks_for_no_majority) {
     }
 }
 
-Test(absences, an_absence_counts_once_and_reopens_the_inheritance) {
+Test(absences, an_absence_counts_once_and_makes_the_node_catch_up) {
     form(5);
     receive_notice(1, true);
     receive_notice(2, true);
     cr_assert_eq(membership_absences(node), 1);
-    cr_assert(inheritance_is_open(&node->owners->inheritance, self));
+    cr_assert(owners_are_settling(node->owners));
     cr_assert_eq(sent[MESSAGE_GOSSIP_REPLY].count, 2);
     struct update later_death = notice_of(true);
     later_death.liveness.version++;

@@ -1,4 +1,5 @@
 /* test_departures.c - queries about missing members, and their eviction. */
+#include "membership/owners/corrections.h"
 #include "tests/unit/membership/majority/scripted_peers.h"
 
 TestSuite(departures, .fini = stop);
@@ -33,19 +34,19 @@ static enum henge_status evict_forgotten(uint32_t number) {
     return membership_evict_forgotten(node, hash_of(number), self->now_ns);
 }
 
-Test(departures, a_live_peer_is_asked_in_batches_at_growing_intervals) {
+Test(departures, an_older_peer_is_asked_in_batches) {
     form(23);
     for_each(2, 21, declare_dead);
     for_each(15, 21, forget);
     leave(22);
-    static const struct {
-        uint32_t after_ms, members;
-    } rows[] = {{0, 16}, {2 * SECOND, 4}, {4 * SECOND, 16}, {4 * SECOND, 4}, {8 * SECOND, 16}};
-    for (size_t i = 0; i < ROWS(rows); i++) {
-        run(rows[i].after_ms);
-        cr_assert_eq(queries->count, i + 1, "row %zu", i);
-        cr_assert_eq(queries->to, 1, "row %zu", i);
-        cr_assert_eq(bytes_get_u8(&queries->body), rows[i].members, "row %zu", i);
+    static const uint32_t batches[] = {16, 4, 16, 4};
+    for (uint32_t i = 0; i < ROWS(batches); i++) {
+        for (uint32_t waited = 0; waited < 200 && queries->count == i; waited++) {
+            run(100);
+        }
+        cr_assert_eq(queries->count, i + 1, "row %u", i);
+        cr_assert_eq(queries->to, 1, "row %u", i);
+        cr_assert_eq(bytes_get_u8(&queries->body), batches[i], "row %u", i);
     }
 }
 
@@ -73,12 +74,13 @@ Test(departures, replies_are_bounded) {
     form(2);
     for_each(10, 29, evict);
     for_each(30, 49, replace);
-    cr_assert_eq(ask(1, 10, 49), 2);
-    cr_assert_eq(bytes_get_u16(&sent[MESSAGE_GOSSIP_REPLY].body), DEPARTURE_QUERY_MAX);
+    cr_assert_eq(ask(1, 10, 49), 1);
+    cr_assert_eq(bytes_get_u16(&sent[MESSAGE_GOSSIP_REPLY].body), CORRECTED_MEMBERS_MAX);
+    cr_assert_eq(ask(1, 30, 49), 1);
     struct bytes_reader *body = &sent[MESSAGE_OWNERS].body;
     struct wire_owner item;
     cr_assert(wire_owners_get(body, &(struct wire_owners){0}));
-    for (uint32_t i = 0; i < DEPARTURE_QUERY_MAX; i++) {
+    for (uint32_t i = 0; i < CORRECTED_MEMBERS_MAX; i++) {
         cr_assert(wire_owner_get(body, &item));
         cr_assert_eq(item.name_hash, hash_of(30 + i));
     }

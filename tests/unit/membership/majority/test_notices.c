@@ -58,7 +58,7 @@ Test(notices, an_owner_from_the_saved_list_does_not_return_from_a_partition) {
     discover_dead(3);
     struct missing_member awaited = *entry_of(3);
     awaited.kind = MISSING_AWAITED;
-    owner_list_update(&node->owners->list, self, entry_of(3), &awaited);
+    owner_list_update(&node->owners->list, self, entry_of(3), &awaited, "");
     announce(3);
     cr_assert_eq(node->recent_returns.last_ns, 0);
 }

@@ -127,7 +127,7 @@ Test(owner_list, a_voter_that_the_table_has_forgotten_returns_as_a_voter) {
 
 Test(owner_list, a_starting_node_does_not_confirm_a_known_newcomer_for_an_update) {
     start(3);
-    owner_list_unconfirm(&node->owners->list, self, slot_of(1));
+    owner_list_set_vote(&node->owners->list, self, slot_of(1), false);
     announce(1);
     cr_assert_not(is_voter(1));
     set_weight(1, 0);
@@ -250,11 +250,11 @@ Test(owner_list, running_out_of_memory_leaves_the_list_unchanged) {
     for (int64_t allocations = 0; allocations < 3; allocations++) {
         start(1);
         const struct wire_owner item = item_of(1, OWNER_DEAD);
-        const struct missing_member member = inheritance_entry_of(self, &item);
+        const struct missing_member member = missing_member_of(&item);
         memory_fail_after(self->memory, allocations);
-        cr_assert_not(owner_list_inherit(&node->owners->list, self, &member));
+        cr_assert_not(owner_list_add(&node->owners->list, self, &member, ""));
         assert_group(GROUP_MEMBERS, 1, 0, 0);
-        cr_assert(owner_list_inherit(&node->owners->list, self, &member));
+        cr_assert(owner_list_add(&node->owners->list, self, &member, ""));
         cr_assert_not_null(entry_of(1));
     }
 }
@@ -426,15 +426,6 @@ Test(owner_list, an_owner_that_had_left_is_missing_only_since_its_next_death) {
     discover_dead(1);
     cr_assert_eq(entry_of(1)->kind, MISSING_DEAD);
     cr_assert_lt(self->now_ns - entry_of(1)->since_ns, 10 * NS_PER_S);
-}
-
-Test(owner_list, an_owner_that_the_cluster_no_longer_lists_is_dropped) {
-    form(3);
-    restore(3, MISSING_DEAD);
-    owner_list_drop(&node->owners->list, hash_of(4));
-    assert_group(GROUP_VOTERS, 3, 0, 1);
-    owner_list_drop(&node->owners->list, hash_of(3));
-    assert_group(GROUP_VOTERS, 3, 0, 0);
 }
 
 Test(owner_list, only_the_first_owner_among_routers_starts_a_new_list) {

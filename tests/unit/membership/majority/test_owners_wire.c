@@ -3,7 +3,7 @@
 
 TestSuite(owners_wire, .fini = stop);
 
-static const struct wire_owners only_page = {.kind = OWNERS_PAGE};
+static const struct wire_owners only_page = {.kind = OWNERS_PAGE, .has_list = true};
 
 Test(owners_wire, a_truncated_message_is_rejected_as_a_whole) {
     start(3);

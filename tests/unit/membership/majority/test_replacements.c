@@ -54,7 +54,9 @@ static const struct {
     {"members that started together", {{boot, 9}, {boot, 10}, {declare_dead, 9}}, 1},
     {"it succeeded one that left", {{boot, 9}, {leave, 2}, {declare_dead, 1}}, 1},
     {"it succeeded one that withdrew", {{boot, 9}, {lose_weight, 2}, {declare_dead, 1}}, 1},
-    {"a suspicion uses up nothing", {{boot, 9}, {suspect, 2}, {wait_s, 9}, {declare_dead, 1}}, 0},
+    {"a suspicion uses up nothing",
+     {{boot, 9}, {suspect, 2}, {wait_s, 9}, {announce, 2}, {declare_dead, 1}},
+     0},
     {"nor does a router's death",
      {{boot, 9}, {lose_weight, 10}, {declare_dead, 10}, {wait_s, 9}, {declare_dead, 1}},
      0},
@@ -170,7 +172,21 @@ Test(replacements, a_death_after_the_proof_of_a_majority_is_not_covered_by_it) {
     announce(1);
     run(3 * SECOND);
     cr_assert_not(entry_of(2)->is_replaced);
-    cr_assert_eq(replacements_pending(&node->owners->replacements), 0);
+    run(3 * SECOND);
+    cr_assert(entry_of(2)->is_replaced);
+}
+
+Test(replacements, the_choice_waits_for_the_other_deaths_of_a_fault) {
+    const uint32_t first = hash_of(1) > hash_of(2) ? 1 : 2, second = 3 - first;
+    form(9);
+    boot(9);
+    run(60 * SECOND);
+    suspect(second);
+    declare_dead(first);
+    run(10 * SECOND);
+    declare_dead(second);
+    run(10 * SECOND);
+    cr_assert(entry_of(second)->is_replaced && !entry_of(first)->is_replaced);
 }
 
 Test(replacements, a_peers_replacement_applies_to_a_dead_owner_of_that_generation) {
@@ -194,7 +210,7 @@ static void join_survivors(uint32_t lost) {
     for (uint32_t i = 0; i < lost; i++) {
         restore(10 + i, MISSING_DEAD);
     }
-    owner_list_unconfirm(&node->owners->list, self, 0);
+    owner_list_set_vote(&node->owners->list, self, 0, false);
 }
 
 Test(replacements, replacing_all_survivors_restores_the_majority) {
@@ -253,7 +269,7 @@ Test(replacements, a_server_that_joins_partitioned_routers_does_not_start_over) 
     for_each(1, 2, lose_weight);
     run(10 * SECOND);
     restore(10, MISSING_DEAD);
-    owner_list_unconfirm(&node->owners->list, self, 0);
+    owner_list_set_vote(&node->owners->list, self, 0, false);
     run(70 * SECOND);
     cr_assert_not(membership_has_majority(node));
 }

@@ -52,10 +52,7 @@ void cluster_configure(const struct cluster_shape *shape, struct henge_config *c
         set_number(config, "ring.removal_delay_ms", REMOVAL_DELAY_PERIODS * period_ms);
     }
     if (shape->forgets_dead) {
-        char text[24];
-        snprintf(text, sizeof(text), "%" PRIu64, FORGET_PERIODS * period_ms);
-        /* A library without the setting fails with FINDING_CACHE_STUCK. */
-        (void)!henge_config_set(config, "ring.forget_dead_ms", text, NULL, 0);
+        set_number(config, "ring.forget_dead_ms", FORGET_PERIODS * period_ms);
     }
 }
 

@@ -17,7 +17,6 @@ static struct former_members *former_open(const struct henge_config *config) {
 void member_files_load(const struct henge_config *config, struct henge_node *node) {
     struct known_members known;
     struct former_members *former = former_open(config);
-    former_members_restore(former, node);
     known_members_open(&known, config, node, former);
 }
 

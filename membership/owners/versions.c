@@ -1,0 +1,91 @@
+/* versions.c - see versions.h. */
+#include "membership/owners/versions.h"
+#include "base/hash.h"
+#include "base/min_max.h"
+#include "membership/state/dead_owners.h"
+
+void versions_follow_majority(struct owner_list *list, const struct node_state *state,
+                              uint64_t majority_ns) {
+    if (majority_ns == TIME_NEVER) {
+        list->current_ns = TIME_NEVER;
+    } else if (list->current_ns == TIME_NEVER || list->majority_ns != majority_ns) {
+        list->majority_ns = majority_ns;
+        list->current_ns = majority_ns + node_state_settling_ns(state);
+    }
+    if (node_state_has_current_list(state)) {
+        list->version.kind = LIST_CONFIRMED;
+        list->version.is_approximate = false;
+        list->version.confirmed_ms = node_state_wall_ms(state);
+    }
+}
+
+/* Nodes that know their common lineage only approximately must settle on one value. */
+static void merge_equal(struct list_version *own, const struct list_version *peer) {
+    if (own->is_approximate == peer->is_approximate) {
+        own->lineage = min_of(own->lineage, peer->lineage);
+    } else if (own->is_approximate) {
+        own->lineage = peer->lineage;
+        own->is_approximate = false;
+    }
+    own->kind = peer->kind > own->kind ? peer->kind : own->kind;
+    own->confirmed_ms = max_of(own->confirmed_ms, peer->confirmed_ms);
+}
+
+void versions_merge(struct owner_list *list, const struct node_state *state,
+                    const struct list_summary *peer, enum list_rank rank) {
+    const uint64_t now_ms = node_state_wall_ms(state);
+    const bool is_confirmed = peer->version.kind == LIST_CONFIRMED;
+    struct list_version version = peer->version;
+    version.confirmed_ms = is_confirmed ? now_ms - min_of(now_ms, peer->age_ms) : 0;
+    version.forgotten_ms = list->version.forgotten_ms;
+    if (rank >= RANK_SENIOR) {
+        list->version = version;
+        if (list->current_ns != TIME_NEVER) {
+            list->current_ns = state->now_ns + node_state_settling_ns(state);
+        }
+    } else if (rank == RANK_EQUAL) {
+        merge_equal(&list->version, &version);
+    }
+    if (rank >= RANK_EQUAL && is_confirmed && peer->age_ms == 0 && list->current_ns != TIME_NEVER) {
+        list->current_ns = min_of(list->current_ns, state->now_ns);
+    }
+    /* A list that still has the forgotten owners has not accepted the forgetting. */
+    if (peer->votes == list->newcomers_digest + list->missing_digest) {
+        list->version.forgotten_ms = max_of(list->version.forgotten_ms, peer->version.forgotten_ms);
+    }
+}
+
+/* It is passed on with its age, so that it does not circulate forever. A member that is missing has
+ * joined again since. */
+bool is_eviction_passed_on(const struct node_state *state, const struct tombstone *tombstone) {
+    const struct tombstones *tombstones = &state->tombstones;
+    return tombstone->proof.kind == PROOF_EVICTED &&
+           tombstone_age_ns(tombstones, tombstone, state->now_ns) < tombstones->retention_ns &&
+           missing_find(&state->owners->missing, tombstone->name_hash) == NULL;
+}
+
+static uint32_t evictions_digest(const struct node_state *state) {
+    uint32_t digest = 0;
+    for (uint32_t index = 0; index < state->tombstones.reached; index++) {
+        const struct tombstone *tombstone = &state->tombstones.entries[index];
+        if (is_eviction_passed_on(state, tombstone)) {
+            digest += (uint32_t)hash64_pair(tombstone->name_hash, tombstone->liveness.generation);
+        }
+    }
+    return digest;
+}
+
+struct list_summary versions_summarize(const struct node_state *state) {
+    const struct owner_list *list = state->owners;
+    const bool keeps_records = node_state_keeps_dead_owners(state);
+    return (struct list_summary){.version = list->version,
+                                 .age_ms = node_state_list_age_ms(state),
+                                 .forget_dead_ms =
+                                     (uint32_t)(node_state_forget_dead_ns(state) / NS_PER_MS),
+                                 .is_forming = list->is_forming,
+                                 .live = list->live_digest,
+                                 .votes = list->newcomers_digest + list->missing_digest,
+                                 .evictions = evictions_digest(state),
+                                 .records = keeps_records ? (uint32_t)dead_owners_digest(state) : 0,
+                                 .keeps_records = keeps_records};
+}
