@@ -131,6 +131,19 @@ void store_links_published(struct henge_node *node) {
     }
 }
 
+void store_links_step(struct henge_node *node) {
+    const struct gossip_node_counters *counters = &node->gossip->counters;
+    for (struct store_link *link = node->store_links; link != NULL; link = link->next) {
+        const bool has_majority = counter_get(&counters->has_majority) != 0;
+        const bool has_role_majority = counter_get(&counters->has_role_majority) != 0;
+        if (has_majority != link->has_majority || has_role_majority != link->has_role_majority) {
+            link->has_majority = has_majority;
+            link->has_role_majority = has_role_majority;
+            subscription_signal(link->events);
+        }
+    }
+}
+
 static void record_change(struct henge_node *node, struct store_link *link,
                           enum store_note_kind kind, uint64_t member, uint64_t generation) {
     struct store_note *note = link->changes.count < STORE_NOTES_MAX

@@ -95,9 +95,10 @@ struct store_link {
     char marker[STORE_MARKER_BYTES]; /* empty: there is none */
     uint64_t arrived;
     bool awaits_data;
-    double zone_risk;                   /* ring_zone_risk of the last current ring */
-    struct henge_condition_state stall; /* see STORE_STALLED */
-    uint8_t percent;                    /* see STORE_PROGRESS */
+    bool has_majority, has_role_majority; /* the node's, when the store was last woken for them */
+    double zone_risk;                     /* ring_zone_risk of the last current ring */
+    struct henge_condition_state stall;   /* see STORE_STALLED */
+    uint8_t percent;                      /* see STORE_PROGRESS */
     char blocker[HENGE_NAME_BYTES];
 };
 
@@ -162,6 +163,8 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
 bool store_links_receive(struct henge_node *node, const uint8_t *message, size_t size,
                          const struct packet_source *source);
 void store_links_published(struct henge_node *node);
+/* Wakes the stores if the node has gained or lost a majority, which takes no event and no view. */
+void store_links_step(struct henge_node *node);
 /* Removes all markers from the fields, which gives their space to the application's metadata. */
 void store_links_unlist(struct henge_node *node, struct record_fields *fields);
 /* A gossip_node hook. `context` is the node. */
