@@ -43,3 +43,6 @@ henge_seeds(seeds 80)
 henge_sim_test(sim_history TIER ci PROGRAM henge_sim ARGUMENTS --history --seeds ${seeds})
 henge_sim_test(sim_history_command TIER ci SANITIZED long
     SCRIPT history.sh ARGUMENTS ${PROJECT_BINARY_DIR}/tools/henge-sim ${PROJECT_SOURCE_DIR})
+henge_unit_test(test_history_store TIER quick SOURCES test_history_store.c LINK sim_history)
+henge_sim_test(sim_store_histories TIER ci SANITIZED long
+    PROGRAM henge_sim ARGUMENTS --history --store --seeds 20)

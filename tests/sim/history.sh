@@ -12,6 +12,10 @@ expect 2 'requires --history' "$sim" --logs
 expect 2 'no.such.key' "$sim" --history --set no.such.key=1
 expect 2 'data_dir does not apply to a history' "$sim" --history --set data_dir=/
 expect 2 'too small' "$sim" --history --set members_max=5
+expect 2 'store requires --history' "$sim" --store
+expect 2 'needs at least 3 nodes' "$sim" --history --store --nodes 2
+expect 2 'needs ring.policy = storage' "$sim" --history --store --set ring.policy=cache
+expect 2 'choose one of: empty-disks' "$sim" --history --store --scenario new-names
 
 # These only compare runs, so a wrong state is no failure.
 history() {
@@ -34,4 +38,13 @@ expect 0 'cache policy' history --set ring.policy=cache
 # Departed members that stay in the table for a day are a wrong state that a setting can cause.
 expect 1 'seed 1 FAILS: henge sim --seed 1 --scenario other-role --history --set' \
     "$sim" --history --scenario other-role --set dead_shown_s=86400
+
+# The directed histories with a store. Without ring.await_data, a removed member returns too early.
+for name in empty-disks stale-process new-zone drained-host; do
+    expect 0 'read back' "$sim" --history --store --scenario $name
+done
+expect 0 'was removed' "$sim" --history --store --scenario removed-member
+expect 1 'empty_owner' "$sim" --history --store --scenario removed-member --set ring.await_data=no
+said=$(diff <("$sim" --history --store --seeds 2 --json | tail -1) \
+    <("$sim" --history --store --seed 2 --json)) || fail "a seed with a store is not one history"
 finish

@@ -60,13 +60,15 @@ set(admin_sources common/clock.c common/json_tools.c common/utf8.c events/former
 list(TRANSFORM admin_sources PREPEND ${PROJECT_SOURCE_DIR}/admin/)
 add_library(sim_history STATIC
     history/directed.c history/history.c history/random_shape.c history/settings.c
+    history/directed_store.c history/store/engine.c history/store/gate.c history/store/procedures.c
+    history/store/requests.c history/store/store.c
     history/operator/episodes.c history/operator/maintenance.c
     history/judge/checks.c history/judge/judge.c
     history/cluster/actions.c history/cluster/cluster.c history/cluster/findings.c
     history/fleet/directories.c history/fleet/fleet.c history/fleet/inspection.c
     history/fleet/member_files.c
     ${admin_sources})
-target_link_libraries(sim_history PUBLIC sim runtime simulation PkgConfig::JANSSON)
+target_link_libraries(sim_history PUBLIC sim runtime transfers simulation PkgConfig::JANSSON)
 
 add_executable(henge_sim command.c command_history.c henge_sim.c signals.c)
 set_target_properties(henge_sim PROPERTIES OUTPUT_NAME henge-sim HENGE_USES_LTO ON

@@ -18,7 +18,7 @@ struct command {
     const struct profile *profile;
     const char *scenario, *timeline;
     bool is_swarm, is_settling, is_unchecked, is_json, is_showing;
-    bool is_history, has_logs;
+    bool is_history, has_store, has_logs;
     /* --set and --var, in command. */
     struct command_pair {
         const char *text; /* NAME=VALUE */

@@ -16,6 +16,7 @@ struct totals {
     uint64_t histories, failed, duration_ns, longest_ns, starts;
     uint64_t any[FINDING_KINDS], first[FINDING_KINDS]; /* histories with that finding */
     uint64_t example[FINDING_KINDS];                   /* a seed, if possible one of `first` */
+    struct store_counts store;
 };
 
 static bool has_finding(const struct history_result *result, enum finding kind) {
@@ -26,6 +27,10 @@ static void totals_add(struct totals *totals, uint64_t seed, const struct histor
     totals->histories++;
     totals->failed += result->findings.mask != 0;
     totals->starts += result->starts;
+    totals->store.writes += result->store.writes;
+    totals->store.reads += result->store.reads;
+    totals->store.stops += result->store.stops;
+    totals->store.refusals += result->store.refusals;
     totals->duration_ns += result->duration_ns;
     totals->longest_ns = time_later(totals->longest_ns, result->duration_ns);
     for (enum finding kind = 0; kind < FINDING_KINDS; kind++) {
@@ -46,6 +51,12 @@ static void totals_print(const struct totals *totals) {
            " simulated hours, at most %" PRIu64 " in one; %" PRIu64 " process starts\n",
            totals->histories, totals->failed, totals->duration_ns / NS_PER_HOUR,
            totals->longest_ns / NS_PER_HOUR, totals->starts);
+    if (totals->store.writes > 0) {
+        printf(
+            "%" PRIu64 " acknowledged writes, %" PRIu64 " quorum reads; ok-to-stop allowed %" PRIu64
+            " stops, and refused %" PRIu64 " times\n",
+            totals->store.writes, totals->store.reads, totals->store.stops, totals->store.refusals);
+    }
     if (totals->failed > 0) {
         printf("\n%-16s %9s %9s %9s\n", "wrong state", "histories", "as first", "seed");
     }
@@ -94,14 +105,16 @@ static void print_result(const struct command *command, uint64_t seed,
     free(replay);
 }
 
-static const struct script *find_script(const char *name) {
-    for (const struct script *script = directed_scripts; script->name != NULL; script++) {
+static const struct script *find_script(const struct command *command) {
+    const struct script *scripts = command->has_store ? directed_store_scripts : directed_scripts;
+    const char *name = command->scenario;
+    for (const struct script *script = scripts; script->name != NULL; script++) {
         if (strcmp(script->name, name) == 0) {
             return script;
         }
     }
     fprintf(stderr, "henge-sim: there is no history \"%s\"; choose one of:", name);
-    for (const struct script *script = directed_scripts; script->name != NULL; script++) {
+    for (const struct script *script = scripts; script->name != NULL; script++) {
         fprintf(stderr, " %s", script->name);
     }
     fputc('\n', stderr);
@@ -113,6 +126,7 @@ int command_run_histories(const struct command *command) {
     struct totals totals = {0};
     struct history_result result;
     struct history_options options = {
+        .has_store = command->has_store,
         .members = command->nodes,
         .duration_ns = command->duration_ns,
         .settings = settings,
@@ -123,7 +137,7 @@ int command_run_histories(const struct command *command) {
     for (size_t i = 0; i < command->pairs_count; i++) {
         settings[i] = command->pairs[i].text;
     }
-    if (command->scenario != NULL && (options.script = find_script(command->scenario)) == NULL) {
+    if (command->scenario != NULL && (options.script = find_script(command)) == NULL) {
         return SIM_EXIT_ERROR;
     }
     signals_note();

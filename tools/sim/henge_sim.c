@@ -25,6 +25,7 @@ enum {
     OPTION_SHRINK,
     OPTION_NO_CHECKS,
     OPTION_HISTORY,
+    OPTION_STORE,
     OPTION_LOGS
 };
 
@@ -45,6 +46,10 @@ static const struct argp_option options[] = {
     {"history", OPTION_HISTORY, NULL, 0,
      "Generate hours or days of maintenance and faults from the seed, and require that the cluster "
      "ends up healthy",
+     0},
+    {"store", OPTION_STORE, NULL, 0,
+     "With --history, store data on the members, and require that an operator who obeys ok-to-stop "
+     "loses no write and no quorum",
      0},
     {"logs", OPTION_LOGS, NULL, 0, "With --history, also print the nodes' logs", 0},
     {"settle", OPTION_SETTLE, NULL, 0,
@@ -135,6 +140,8 @@ static bool parse_flag(struct command *command, int key) {
         return command->is_swarm = true;
     case OPTION_HISTORY:
         return command->is_history = true;
+    case OPTION_STORE:
+        return command->has_store = true;
     case OPTION_LOGS:
         return command->has_logs = true;
     case OPTION_SETTLE:
@@ -167,6 +174,9 @@ static void check_history_options(struct argp_state *state, const struct command
         argp_error(state, "a history has 2..%d nodes, not %" PRIu32, CLUSTER_MEMBERS_MAX,
                    command->nodes);
     }
+    if (command->has_store && command->nodes == 2) {
+        argp_error(state, "--store keeps three replicas, so it needs at least 3 nodes");
+    }
     if (command->has_logs && command->is_json) {
         argp_error(state, "--json and --logs cannot both write to standard output");
     }
@@ -175,8 +185,8 @@ static void check_history_options(struct argp_state *state, const struct command
 static void check_options(struct argp_state *state, const struct command *command) {
     if (command->is_history) {
         check_history_options(state, command);
-    } else if (command->has_logs) {
-        argp_error(state, "--logs requires --history");
+    } else if (command->has_logs || command->has_store) {
+        argp_error(state, "%s requires --history", command->has_logs ? "--logs" : "--store");
     }
     if (command->is_swarm && command->scenario != NULL) {
         argp_error(state, "--swarm generates its own scenario and cannot be combined with "

@@ -5,6 +5,7 @@
 #include "tools/sim/history/operator/choices.h"
 #include "tools/sim/history/operator/episodes.h"
 #include "tools/sim/history/settings.h"
+#include "tools/sim/history/store/procedures.h"
 
 enum {
     REPAIR_PERCENT = 25,
@@ -26,6 +27,12 @@ static bool has_room(const struct cluster *cluster) {
            cluster->fleet.hosts_count + EPISODE_SERVERS_MAX < FLEET_HOSTS_MAX;
 }
 
+static bool goes_on(const struct cluster *cluster, const struct history_options *options,
+                    uint64_t end_ns) {
+    return cluster->fleet.now_ns < end_ns && has_room(cluster) &&
+           (options->is_stopped == NULL || options->is_stopped() == 0);
+}
+
 static void run_episodes(struct cluster *cluster, const struct history_options *options,
                          uint64_t end_ns) {
     do {
@@ -35,16 +42,52 @@ static void run_episodes(struct cluster *cluster, const struct history_options *
             chance(&cluster->random, REPAIR_PERCENT)) {
             episode_repair(cluster);
         }
-    } while (cluster->fleet.now_ns < end_ns && has_room(cluster) &&
-             (options->is_stopped == NULL || options->is_stopped() == 0));
+    } while (goes_on(cluster, options, end_ns));
+}
+
+static void run_plain(struct cluster *cluster, const struct history_options *options,
+                      uint64_t end_ns) {
+    act_found(cluster);
+    judge_review(cluster);
+    if (options->script != NULL) {
+        options->script->run(cluster);
+        judge_review(cluster);
+    } else {
+        run_episodes(cluster, options, end_ns);
+    }
+    episode_repair(cluster);
+    judge_growth(cluster);
+}
+
+/* Every procedure assumes a sound cluster, so the first finding ends the history. */
+static void run_with_store(struct store *store, const struct history_options *options,
+                           uint64_t end_ns) {
+    struct cluster *cluster = store->cluster;
+    store_found(store);
+    while (cluster->findings.mask == 0) {
+        (options->script != NULL ? options->script->run : procedure_run_any)(cluster);
+        store_review(store);
+        if (options->script != NULL || !goes_on(cluster, options, end_ns) ||
+            !store_has_capacity(store)) {
+            return;
+        }
+    }
+}
+
+static struct cluster_shape shape_of(const struct history_options *options,
+                                     uint64_t *duration_ns_out) {
+    if (options->script != NULL) {
+        return options->script->shape;
+    }
+    return (options->has_store ? random_store_shape : random_shape)(options->seed, options->members,
+                                                                    duration_ns_out);
 }
 
 bool history_run(const struct history_options *options, struct history_result *result_out) {
     struct henge_config config;
+    struct store store = {0};
     uint64_t duration_ns = 0;
-    struct cluster_shape shape = options->script != NULL
-                                     ? options->script->shape
-                                     : random_shape(options->seed, options->members, &duration_ns);
+    struct cluster_shape shape = shape_of(options, &duration_ns);
     if (!history_configure(options->settings, options->settings_count, &shape, &config,
                            result_out->problem)) {
         return false;
@@ -52,22 +95,20 @@ bool history_run(const struct history_options *options, struct history_result *r
     struct cluster *cluster =
         cluster_create(&shape, &config, options->seed, options->story, options->log);
     const uint64_t begun_ns = cluster->fleet.now_ns;
+    const uint64_t end_ns =
+        begun_ns + (options->duration_ns != 0 ? options->duration_ns : duration_ns);
     describe(cluster);
-    act_found(cluster);
-    judge_review(cluster);
-    if (options->script != NULL) {
-        options->script->run(cluster);
-        judge_review(cluster);
+    if (shape.has_store) {
+        store_init(&store, cluster);
+        run_with_store(&store, options, end_ns);
     } else {
-        run_episodes(cluster, options,
-                     begun_ns + (options->duration_ns != 0 ? options->duration_ns : duration_ns));
+        run_plain(cluster, options, end_ns);
     }
-    episode_repair(cluster);
-    judge_growth(cluster);
     *result_out = (struct history_result){.findings = cluster->findings,
                                           .duration_ns = cluster->fleet.now_ns - begun_ns,
                                           .starts = cluster->fleet.starts,
-                                          .trace_hash = cluster->fleet.trace_hash};
+                                          .trace_hash = cluster->fleet.trace_hash,
+                                          .store = store.counts};
     cluster_destroy(cluster);
     return true;
 }

@@ -1,6 +1,7 @@
 /* tools/sim/history/history.h - simulates an operator who maintains a cluster for hours or days,
  * and judges whether it ends up healthy. Each folder uses those below it:
  *
+ *     store/      a kind of history in which the members store data, and clients use it
  *     operator/   draws episodes of maintenance and faults
  *     judge/      compares the nodes with the truth, after each episode
  *     cluster/    acts on single servers, and records the truth about them
@@ -11,10 +12,12 @@
 #define TOOLS_SIM_HISTORY_HISTORY_H
 
 #include "tools/sim/history/script.h"
+#include "tools/sim/history/store/store.h"
 
 struct history_options {
     uint64_t seed;
     const struct script *script; /* NULL: the history is drawn from the seed */
+    bool has_store;              /* of a drawn history */
     uint32_t members;            /* of a drawn history; 0: drawn too */
     uint64_t duration_ns;        /* likewise */
     const char *const *settings; /* "KEY=VALUE" for every node, after the history's own */
@@ -26,6 +29,7 @@ struct history_options {
 struct history_result {
     struct findings findings;
     uint64_t duration_ns, starts, trace_hash;
+    struct store_counts store;
     char problem[HENGE_REASON_BYTES];
 };
 

@@ -45,3 +45,18 @@ struct cluster_shape random_shape(uint64_t seed, uint32_t members, uint64_t *dur
     assign_roles(&random, members != 0 ? members : size, &shape);
     return shape;
 }
+
+struct cluster_shape random_store_shape(uint64_t seed, uint32_t members,
+                                        uint64_t *duration_ns_out) {
+    struct random random = random_of_seed(seed);
+    struct cluster_shape shape = {.seeds = MACHINE_SEEDS_MAX,
+                                  .period_ms = 1000,
+                                  .is_storage = true,
+                                  .has_data_dirs = true,
+                                  .has_store = true};
+    const uint32_t size = between(&random, 3, 7);
+    shape.members[ROLE_PLAIN] = members != 0 ? members : size;
+    shape.zones = chance(&random, 50) ? 3 : 0;
+    *duration_ns_out = between(&random, 80, 180) * NS_PER_S;
+    return shape;
+}

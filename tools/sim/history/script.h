@@ -11,9 +11,10 @@ struct script {
 };
 
 /* Each reproduces one way in which maintenance can go wrong. Ends with a NULL name. */
-extern const struct script directed_scripts[];
+extern const struct script directed_scripts[], directed_store_scripts[];
 
 /* Draws a cluster, with this many members unless that is 0, and how long its history lasts. */
 struct cluster_shape random_shape(uint64_t seed, uint32_t members, uint64_t *duration_ns_out);
+struct cluster_shape random_store_shape(uint64_t seed, uint32_t members, uint64_t *duration_ns_out);
 
 #endif

@@ -54,6 +54,10 @@ bool history_configure(const char *const *pairs, size_t count, struct cluster_sh
                  PERIOD_MIN_MS, 2 * CLUSTER_MEMBERS_MAX);
         return false;
     }
+    if (shape->has_store && !shape->is_storage) {
+        snprintf(problem_out, HENGE_REASON_BYTES, "a store needs ring.policy = storage");
+        return false;
+    }
     cluster_configure(shape, config_out); /* the timers depend on the shape */
     snprintf(config_out->name, sizeof(config_out->name), "any");
     return apply(pairs, count, config_out, problem_out) &&

@@ -13,6 +13,7 @@ enum {
     LEAVE_MS = 6000,
     PREPARE_RESTART_MS = 1000,
     ESTABLISHED_PERIODS = REMOVAL_DELAY_PERIODS + 20,
+    STORE_FOUNDED_PERIODS = 15,
     BACKUP_PATH_BYTES = HENGE_PATH_BYTES + 8
 };
 
@@ -78,7 +79,7 @@ void act_found(struct cluster *cluster) {
     for (uint32_t i = 0; i < cluster->servers_count; i++) {
         boot(cluster, cluster->servers[i]);
     }
-    cluster_wait(cluster, ESTABLISHED_PERIODS);
+    cluster_wait(cluster, cluster->shape.has_store ? STORE_FOUNDED_PERIODS : ESTABLISHED_PERIODS);
 }
 
 struct server *act_add(struct cluster *cluster, enum role role, const char *zone, uint32_t side) {

@@ -51,6 +51,9 @@ void cluster_configure(const struct cluster_shape *shape, struct henge_config *c
         set_number(config, "suspicion.tolerance_ms", TOLERANCE_PERIODS * period_ms);
         set_number(config, "ring.removal_delay_ms", REMOVAL_DELAY_PERIODS * period_ms);
     }
+    if (shape->has_store) {
+        set_text(config, "ring.await_data", "yes");
+    }
     if (shape->forgets_dead) {
         set_number(config, "ring.forget_dead_ms", FORGET_PERIODS * period_ms);
     }

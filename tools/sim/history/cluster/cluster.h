@@ -51,6 +51,7 @@ struct cluster_shape {
     bool is_storage;
     bool has_data_dirs;
     bool forgets_dead; /* ring.forget_dead_ms */
+    bool has_store;    /* the members store data: see store/store.h */
 };
 
 struct cluster {

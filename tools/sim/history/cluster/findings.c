@@ -15,4 +15,12 @@ const struct finding_kind finding_kinds[FINDING_KINDS] = {
     [FINDING_CACHE_STUCK] = {"cache_stuck", "a cache that forgets its dead needs an operator"},
     [FINDING_REMEDY_FAILS] = {"remedy_fails", "a node is unhealthy after the printed remedies"},
     [FINDING_GROWTH] = {"growth", "a table, list or file holds members that health does not name"},
+    [FINDING_WRITE_LOST] = {"write_lost", "no owner has an acknowledged write"},
+    [FINDING_STALE_READ] = {"stale_read", "a quorum read misses an acknowledged write"},
+    [FINDING_QUORUM_LOST] = {"quorum_lost", "a key has no quorum"},
+    [FINDING_ROLLOUT_STUCK] = {"rollout_stuck", "ok-to-stop keeps refusing in a healthy cluster"},
+    [FINDING_TRANSFERS_STUCK] = {"transfers_stuck", "a fetch, a join or a drain does not finish"},
+    [FINDING_KEYS_MOVED] = {"keys_moved", "a restart has changed the owners of a key"},
+    [FINDING_EMPTY_OWNER] = {"empty_owner", "a member has gained a place without its data"},
+    [FINDING_WRONG_SURVIVOR] = {"wrong_survivor", "a replacement has not kept its name"},
 };

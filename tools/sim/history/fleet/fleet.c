@@ -61,6 +61,11 @@ void machine_set_side(struct machine *machine, uint32_t side) {
     simnet_links_changed(machine->fleet->network);
 }
 
+struct machine *machine_reach(const struct machine *from, const struct henge_address *address) {
+    struct machine *to = from->fleet->residents[address->port - SIMNET_FIRST_PORT];
+    return to != NULL && to->state == MACHINE_RUNNING && to->side == from->side ? to : NULL;
+}
+
 static void set_state(struct machine *machine, enum machine_state state) {
     machine->state = state;
     simnet_links_changed(machine->fleet->network);
@@ -106,7 +111,7 @@ struct henge_node *machine_node(struct machine *machine) {
 static void maintain(struct machine *machine) {
     machine->owners_digest = inspect_saved_digest(machine->node);
     const enum henge_status status = henge_node_maintain(machine_node(machine));
-    ASSERT(status == HENGE_OK);
+    ASSERT(status == HENGE_OK || status == HENGE_CONFLICT); /* it has lost its name */
 }
 
 /* Only the saved owners depend on when they are written. The other files can wait until the process
@@ -114,6 +119,10 @@ static void maintain(struct machine *machine) {
 static void step(struct machine *machine) {
     struct fleet *fleet = machine->fleet;
     poll_runtime(machine);
+    if (machine->application != NULL) {
+        const uint64_t due_ns = fleet->application.poll(machine);
+        machine->due_ns = min_of(machine->due_ns, due_ns);
+    }
     fleet->trace_hash = hash64_pair(fleet->trace_hash, fleet->now_ns + machine->host);
     inspect_verify(machine->node, ++fleet->polls % POLLS_PER_VERIFICATION == 0);
     if (machine->data_dir[0] != '\0' && fleet->now_ns >= machine->maintain_ns) {
@@ -127,7 +136,8 @@ static void step(struct machine *machine) {
 void fleet_run(struct fleet *fleet, uint64_t duration_ns) {
     const uint64_t end_ns = fleet->now_ns + duration_ns;
     while (fleet->now_ns < end_ns) {
-        uint64_t next_ns = end_ns;
+        const bool has_clients = fleet->application.tick != NULL;
+        uint64_t next_ns = has_clients ? min_of(end_ns, fleet->tick_ns) : end_ns;
         for (uint32_t i = 0; i < fleet->processes_count; i++) {
             if (fleet->processes[i]->state == MACHINE_RUNNING) {
                 next_ns = min_of(next_ns, fleet->processes[i]->due_ns);
@@ -142,6 +152,9 @@ void fleet_run(struct fleet *fleet, uint64_t duration_ns) {
             if (machine->state == MACHINE_RUNNING && machine->due_ns <= fleet->now_ns) {
                 step(machine);
             }
+        }
+        if (has_clients && fleet->tick_ns <= fleet->now_ns) {
+            fleet->tick_ns = fleet->application.tick(fleet->application.context);
         }
     }
 }
@@ -161,6 +174,7 @@ static void config_of(const struct machine *machine, struct henge_config *config
     snprintf(config->data_dir, sizeof(config->data_dir), "%s", machine->data_dir);
     format_address(machine->host, config->bind, sizeof(config->bind));
     config->weight = machine->weight;
+    config->vnodes = machine->vnodes != 0 ? machine->vnodes : config->vnodes;
     config->random_seed = hash64_pair(machine->fleet->seed, machine->started_ns) | 1;
     config->seeds_count = machine->seeds.count;
     for (uint32_t i = 0; i < machine->seeds.count; i++) {
@@ -233,6 +247,9 @@ void machine_start(struct machine *machine) {
             machine, reason);
     require(henge_reader_create(machine->node, "history", &machine->reader), machine, "no reader");
     member_files_load(&config, machine->node);
+    if (fleet->application.start != NULL) {
+        machine->application = fleet->application.start(fleet->application.context, machine);
+    }
     if (machine->seeds.count > 0) {
         const enum henge_status status = henge_node_join(machine->node, NULL, 0, 0);
         require(status == HENGE_TIMEOUT ? HENGE_OK : status, machine, "it cannot join");
@@ -255,6 +272,10 @@ static void process_end(struct machine *machine) {
     struct fleet *fleet = machine->fleet;
     uint32_t index = 0;
     (void)app_loop_switch(machine->loop);
+    if (machine->application != NULL) {
+        fleet->application.stop(machine);
+        machine->application = NULL;
+    }
     henge_reader_destroy(machine->reader);
     henge_node_destroy(machine->node);
     henge_runtime_destroy(machine->runtime);

@@ -12,7 +12,21 @@
 
 enum { FLEET_HOSTS_MAX = 4096, FLEET_PROCESSES_MAX = 128 };
 
+/* An application that runs in every process, next to the node. */
+struct fleet_application {
+    void *context;
+    /* Called before the node joins. Returns the machine's `application`. */
+    void *(*start)(void *context, struct machine *machine);
+    /* Called after each poll of the runtime. Returns when the process is due again. */
+    uint64_t (*poll)(struct machine *machine);
+    void (*stop)(struct machine *machine);
+    /* Runs the clients, which are on no machine. Returns when they are due again. */
+    uint64_t (*tick)(void *context);
+};
+
 struct fleet {
+    struct fleet_application application; /* all zero: there is none. Set it before any start. */
+    uint64_t tick_ns;
     struct henge_config config; /* what all nodes have in common */
     FILE *log;                  /* receives the nodes' logs; may be NULL */
     struct simnet *network;
@@ -37,6 +51,8 @@ void fleet_set_loss(struct fleet *fleet, uint32_t percent);
 /* Gives a machine without a process an address that has never been used. */
 void machine_connect(struct fleet *fleet, struct machine *machine);
 void machine_set_side(struct machine *machine, uint32_t side);
+/* Returns the machine whose process answers `from` at a member's address, or NULL. */
+struct machine *machine_reach(const struct machine *from, const struct henge_address *address);
 /* A running node reloads them, as if a name in DNS had changed. */
 void machine_set_seeds(struct machine *machine, const struct machine_seeds *seeds);
 /* Starts a node as henged does: it loads its files, and joins through its seeds. */

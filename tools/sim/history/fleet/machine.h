@@ -23,6 +23,7 @@ struct machine {
     char name[MACHINE_NAME_BYTES];
     const char *label, *role, *zone;
     uint32_t weight;
+    uint32_t vnodes;                 /* 0: the fleet's */
     char data_dir[HENGE_PATH_BYTES]; /* "": it has none */
 
     /* The other fields are written only by fleet.c. */
@@ -35,6 +36,7 @@ struct machine {
     struct henge_node *node;
     struct henge_reader *reader;
     struct app_loop *loop;
+    void *application; /* what struct fleet_application has started */
     uint64_t started_ns, due_ns, maintain_ns;
     uint64_t owners_digest; /* at the last maintenance */
 };

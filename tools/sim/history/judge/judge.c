@@ -18,7 +18,7 @@ enum {
     EVICTION_PERIODS = 10
 };
 
-static void report(struct cluster *cluster, enum finding kind, const struct detail *detail) {
+void judge_report(struct cluster *cluster, enum finding kind, const struct detail *detail) {
     struct findings *findings = &cluster->findings;
     cluster_note(cluster, "WRONG %s: %s", finding_kinds[kind].name, detail->text);
     if (findings->mask == 0) {
@@ -42,13 +42,13 @@ static bool await(struct cluster *cluster, check_function *check, uint32_t patie
 }
 
 /* A kind of finding that the history already has is not worth another long wait. */
-static bool require(struct cluster *cluster, check_function *check, uint32_t patience,
-                    enum finding kind) {
+bool judge_require(struct cluster *cluster, check_function *check, uint32_t patience,
+                   enum finding kind) {
     struct detail detail;
     const bool is_known = (cluster->findings.mask & 1U << kind) != 0;
     const bool holds = await(cluster, check, is_known ? SETTLE_PERIODS : patience, &detail);
     if (!holds && !is_known) {
-        report(cluster, kind, &detail);
+        judge_report(cluster, kind, &detail);
     }
     return holds;
 }
@@ -78,7 +78,7 @@ static void judge_exchanges(struct cluster *cluster) {
         snprintf(detail.text, sizeof(detail.text),
                  "no node waits for %s any more, although no owner of its role took its place",
                  server->machine.name);
-        report(cluster, FINDING_OWNER_DROPPED, &detail);
+        judge_report(cluster, FINDING_OWNER_DROPPED, &detail);
     }
     /* Once a majority has confirmed them, only the last to join can replace a later death. */
     for (enum role role = 0; role < ROLES && cluster_keeps_majority(cluster, 0, 0); role++) {
@@ -102,7 +102,7 @@ static bool check_removals(struct cluster *cluster, struct detail *detail_out) {
 
 static void judge_removals(struct cluster *cluster) {
     struct detail detail;
-    (void)require(cluster, check_removals, PATIENCE, FINDING_REPLACED_KEPT);
+    (void)judge_require(cluster, check_removals, PATIENCE, FINDING_REPLACED_KEPT);
     if (!check_no_replaced(cluster, &detail)) {
         change_fates(cluster, FATE_REPLACED, FATE_LOST);
     }
@@ -129,15 +129,15 @@ static void note_recovery(struct cluster *cluster) {
 static void judge_agreement(struct cluster *cluster) {
     /* Two sides that have forgotten each other may each have dead owners left to forget. */
     const uint32_t patience = LISTS_PATIENCE + (cluster->shape.forgets_dead ? FORGET_PERIODS : 0);
-    (void)require(cluster, check_lists, patience, FINDING_LISTS_DIFFER);
-    (void)require(cluster, check_rings, PATIENCE, FINDING_RINGS_DIFFER);
-    (void)require(cluster, check_no_foreign, patience, FINDING_FOREIGN_MEMBER);
-    (void)require(cluster, check_no_departed, patience, FINDING_DEPARTED_COUNTS);
+    (void)judge_require(cluster, check_lists, patience, FINDING_LISTS_DIFFER);
+    (void)judge_require(cluster, check_rings, PATIENCE, FINDING_RINGS_DIFFER);
+    (void)judge_require(cluster, check_no_foreign, patience, FINDING_FOREIGN_MEMBER);
+    (void)judge_require(cluster, check_no_departed, patience, FINDING_DEPARTED_COUNTS);
     note_votes(cluster);
 }
 
 void judge_review(struct cluster *cluster) {
-    if (!require(cluster, check_tables, PATIENCE, FINDING_TABLES_DIFFER)) {
+    if (!judge_require(cluster, check_tables, PATIENCE, FINDING_TABLES_DIFFER)) {
         return;
     }
     cluster_wait(cluster, SETTLE_PERIODS);
@@ -152,15 +152,15 @@ void judge_review(struct cluster *cluster) {
     }
     const bool has_lost = cluster_count(cluster, FATE_LOST) > 0;
     if ((!has_lost || cluster->shape.forgets_dead) &&
-        require(cluster, check_health, PATIENCE,
-                has_lost ? FINDING_CACHE_STUCK : FINDING_NEEDS_REMEDY)) {
+        judge_require(cluster, check_health, PATIENCE,
+                      has_lost ? FINDING_CACHE_STUCK : FINDING_NEEDS_REMEDY)) {
         note_recovery(cluster);
     }
 }
 
 void judge_partition(struct cluster *cluster, uint64_t begun_ns) {
     struct detail detail;
-    if (!require(cluster, check_tables, PATIENCE, FINDING_TABLES_DIFFER)) {
+    if (!judge_require(cluster, check_tables, PATIENCE, FINDING_TABLES_DIFFER)) {
         return;
     }
     cluster_wait(cluster, SETTLE_PERIODS);
@@ -169,7 +169,7 @@ void judge_partition(struct cluster *cluster, uint64_t begun_ns) {
     /* A cache that forgets its dead gives up this guarantee. */
     const bool may_have_forgotten = cluster->shape.forgets_dead && periods >= FORGET_PERIODS;
     if (!may_have_forgotten && !check_one_majority(cluster, &detail)) {
-        report(cluster, FINDING_TWO_MAJORITIES, &detail);
+        judge_report(cluster, FINDING_TWO_MAJORITIES, &detail);
     }
 }
 
@@ -189,7 +189,7 @@ void judge_repair(struct cluster *cluster) {
             cluster_wait(cluster, EVICTION_PERIODS);
         }
     }
-    if (require(cluster, check_health, PATIENCE, FINDING_REMEDY_FAILS)) {
+    if (judge_require(cluster, check_health, PATIENCE, FINDING_REMEDY_FAILS)) {
         note_recovery(cluster);
         cluster_wait(cluster, SETTLE_PERIODS);
         judge_agreement(cluster);
@@ -198,5 +198,5 @@ void judge_repair(struct cluster *cluster) {
 
 void judge_growth(struct cluster *cluster) {
     cluster_wait(cluster, DEAD_SHOWN_PERIODS);
-    (void)require(cluster, check_sizes, LISTS_PATIENCE, FINDING_GROWTH);
+    (void)judge_require(cluster, check_sizes, LISTS_PATIENCE, FINDING_GROWTH);
 }

@@ -8,6 +8,12 @@
 #define TOOLS_SIM_HISTORY_JUDGE_JUDGE_H
 
 #include "tools/sim/history/cluster/cluster.h"
+#include "tools/sim/history/judge/checks.h"
+
+void judge_report(struct cluster *cluster, enum finding kind, const struct detail *detail);
+/* Lets time pass until the check holds, and reports a finding after `patience` periods. */
+bool judge_require(struct cluster *cluster, check_function *check, uint32_t patience,
+                   enum finding kind);
 
 /* Judges a cluster whose faults have ended, except that servers may be dead. The operator does
  * nothing meanwhile. */

@@ -1,0 +1,236 @@
+/* tools/sim/history/store/engine.c - see engine.h. */
+#include "tools/sim/history/store/engine.h"
+#include "base/assert.h"
+#include "base/clock.h"
+#include "base/min_max.h"
+#include "tools/sim/engine/sim_memory.h"
+#include "tools/sim/history/fleet/directories.h"
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { LOAD_MS_MAX = 3000, RETRY_MS = 500, KEEP_MS = 5000, PATH_BYTES = HENGE_PATH_BYTES + 8 };
+
+static uint64_t now_of(const struct engine *engine) {
+    return engine->machine->fleet->now_ns;
+}
+
+static uint64_t within_ms(struct engine *engine, uint32_t ms) {
+    return now_of(engine) + (1 + random_below(&engine->random, ms)) * NS_PER_MS;
+}
+
+struct engine *engine_reach(const struct engine *from, const struct henge_view *view,
+                            uint32_t slot) {
+    struct henge_member member;
+    if (henge_members_by_slot(view, slot, &member) != HENGE_OK) {
+        return NULL;
+    }
+    const struct machine *machine = machine_reach(from->machine, &member.address);
+    return machine != NULL && engine_is_open(machine->application) ? machine->application : NULL;
+}
+
+/* Fetches. */
+
+static bool covers(const struct henge_transfer_event *event, uint32_t key) {
+    /* The wraparound also handles after == until, which is all keys. */
+    return key_hash(key) - event->after - 1 <= event->until - event->after - 1;
+}
+
+/* Reads two complete sources or, if there are fewer, all sources, of which none may be down. */
+static bool read_sources(const struct engine *engine, struct fetch *fetch) {
+    const struct henge_view *view;
+    struct henge_transfer_event event;
+    const enum henge_status status = henge_transfers_find(engine->transfers, fetch->id, &event);
+    if (status != HENGE_OK) {
+        return false; /* a CANCELLED follows */
+    }
+    uint32_t complete = 0, down = event.sources_down;
+    henge_reader_begin(engine->machine->reader, &view);
+    for (uint32_t i = 0; i < event.sources_count && complete < STORE_QUORUM; i++) {
+        const struct engine *source = engine_reach(engine, view, event.sources[i]);
+        if (source == NULL) {
+            down++;
+            continue;
+        }
+        complete += henge_transfers_has(source->transfers, event.after, event.until);
+        for (uint32_t key = 0; key < STORE_KEYS; key++) {
+            fetch->values[key] |= covers(&event, key) ? source->values[key] : 0;
+        }
+    }
+    henge_reader_end(engine->machine->reader);
+    return complete == STORE_QUORUM || down == 0;
+}
+
+static void fetch_end(struct engine *engine, uint64_t id) {
+    for (uint32_t i = 0; i < engine->fetches_count; i++) {
+        if (engine->fetches[i].id == id) {
+            engine->fetches[i] = engine->fetches[--engine->fetches_count];
+            return;
+        }
+    }
+}
+
+static void fetch_arrive(struct engine *engine, const struct fetch *fetch) {
+    for (uint32_t key = 0; key < STORE_KEYS; key++) {
+        engine->values[key] |= fetch->values[key];
+    }
+    const enum henge_status status = henge_transfers_arrived(engine->transfers, fetch->id);
+    ASSERT(status == HENGE_OK || status == HENGE_NOT_FOUND);
+    engine->arrivals++;
+    engine->due_ns = now_of(engine);
+    fetch_end(engine, fetch->id);
+}
+
+/* Returns when the next fetch is due. */
+static uint64_t advance_fetches(struct engine *engine) {
+    uint64_t next_ns = UINT64_MAX;
+    for (uint32_t i = engine->fetches_count; i-- > 0;) {
+        struct fetch *fetch = &engine->fetches[i];
+        if (fetch->due_ns <= now_of(engine) && fetch->is_read) {
+            fetch_arrive(engine, fetch);
+            continue;
+        }
+        if (fetch->due_ns <= now_of(engine)) {
+            fetch->is_read = read_sources(engine, fetch);
+            fetch->due_ns = within_ms(engine, fetch->is_read ? engine->fetch_ms : RETRY_MS);
+        }
+        next_ns = min_of(next_ns, fetch->due_ns);
+    }
+    return next_ns;
+}
+
+/* Events. */
+
+static void carry_out(struct engine *engine, const struct henge_transfer_event *event) {
+    switch (event->type) {
+    case HENGE_TRANSFER_FETCH:
+        ASSERT(engine->fetches_count < ENGINE_FETCHES_MAX);
+        engine->fetches[engine->fetches_count++] = (struct fetch){.id = event->id};
+        break;
+    case HENGE_TRANSFER_CANCELLED:
+        fetch_end(engine, event->id);
+        break;
+    case HENGE_TRANSFER_DELETE:
+        for (uint32_t key = 0; key < STORE_KEYS; key++) {
+            engine->values[key] = covers(event, key) ? 0 : engine->values[key];
+        }
+        break;
+    case HENGE_TRANSFER_DRAINED:
+        engine->is_drained = true;
+    }
+}
+
+static void take_node_events(struct engine *engine) {
+    struct henge_event event;
+    while (henge_events_next(engine->events, &event) == HENGE_OK) {
+        if (event.type != HENGE_JOIN_ENDED) {
+            struct henge_stats stats = {.size_bytes = sizeof(stats)};
+            engine->has_lost_name = henge_stats_get(engine->machine->node, &stats) == HENGE_OK &&
+                                    stats.has_name_conflict != 0;
+        } else if (event.result == HENGE_OK && engine->transfers == NULL) {
+            engine->due_ns = within_ms(engine, LOAD_MS_MAX);
+        }
+    }
+}
+
+static void open_transfers(struct engine *engine) {
+    const struct henge_transfers_options options = {.size_bytes = sizeof(options),
+                                                    .replicas = STORE_REPLICAS,
+                                                    .fetches_max = ENGINE_FETCHES_MAX,
+                                                    .keep_ms = KEEP_MS,
+                                                    .is_empty = engine->is_new,
+                                                    .omits_arrived = true};
+    const enum henge_status status =
+        henge_transfers_create(engine->machine->node, &options, &engine->transfers);
+    ASSERT(status == HENGE_OK);
+}
+
+static bool has_work(const struct engine *engine) {
+    struct pollfd descriptor = {.fd = henge_transfers_fd(engine->transfers), .events = POLLIN};
+    return engine->due_ns <= now_of(engine) || poll(&descriptor, 1, 0) > 0;
+}
+
+uint64_t engine_poll(struct machine *machine) {
+    struct engine *engine = machine->application;
+    struct henge_transfer_event event;
+    take_node_events(engine);
+    if (engine->has_lost_name) {
+        return UINT64_MAX;
+    }
+    if (engine->transfers == NULL) {
+        if (now_of(engine) < engine->due_ns) {
+            return engine->due_ns;
+        }
+        open_transfers(engine);
+    }
+    const uint64_t fetch_ns = advance_fetches(engine);
+    if (!has_work(engine)) {
+        return min_of(fetch_ns, engine->due_ns);
+    }
+    const enum henge_status status =
+        henge_transfers_poll(engine->transfers, now_of(engine), &engine->due_ns);
+    ASSERT(status == HENGE_OK);
+    while (henge_transfers_next(engine->transfers, &event) == HENGE_OK) {
+        carry_out(engine, &event);
+    }
+    return now_of(engine); /* the runtime may have messages to send */
+}
+
+/* The process. */
+
+static FILE *open_values(const struct machine *machine, const char *mode) {
+    char path[PATH_BYTES];
+    snprintf(path, sizeof(path), "%s/values", machine->data_dir);
+    return fopen(path, mode);
+}
+
+struct engine *engine_start(struct machine *machine, uint64_t seed, uint32_t fetch_ms) {
+    struct engine *engine = sim_zeroed(1, sizeof(*engine));
+    FILE *file = open_values(machine, "rbe");
+    *engine = (struct engine){.machine = machine,
+                              .random = random_of_seed(seed),
+                              .due_ns = UINT64_MAX,
+                              .fetch_ms = fetch_ms,
+                              .is_new = file == NULL};
+    if (file != NULL) {
+        const size_t count = fread(engine->values, sizeof(engine->values), 1, file);
+        ASSERT(count == 1);
+        fclose(file);
+    }
+    const enum henge_status status = henge_events_subscribe(
+        machine->node, 1U << HENGE_JOIN_ENDED | 1U << HENGE_NAME_CONFLICT, 16, &engine->events);
+    ASSERT(status == HENGE_OK);
+    return engine;
+}
+
+static void save_values(const struct engine *engine) {
+    FILE *file = open_values(engine->machine, "wbe");
+    ASSERT(file != NULL);
+    const size_t count = fwrite(engine->values, sizeof(engine->values), 1, file);
+    const int result = fclose(file);
+    ASSERT(count == 1 && result == 0);
+}
+
+/* Undoes what henge_transfers_destroy saves, since a process that crashes never calls it. */
+static void abandon_transfers(struct engine *engine) {
+    const char *data_dir = engine->machine->data_dir;
+    char copy[PATH_BYTES];
+    snprintf(copy, sizeof(copy), "%s.crash", data_dir);
+    directory_copy(data_dir, copy);
+    henge_transfers_destroy(engine->transfers);
+    directory_copy(copy, data_dir);
+}
+
+void engine_stop(struct machine *machine) {
+    struct engine *engine = machine->application;
+    if (engine->transfers != NULL) {
+        save_values(engine);
+        if (machine->state == MACHINE_OFF) {
+            abandon_transfers(engine);
+        } else {
+            henge_transfers_destroy(engine->transfers);
+        }
+    }
+    henge_events_unsubscribe(engine->events);
+    free(engine);
+}

@@ -1,0 +1,296 @@
+/* tools/sim/history/store/store.c - see store.h. */
+#include "tools/sim/history/store/store.h"
+#include "base/clock.h"
+#include "base/hash.h"
+#include "tools/sim/history/cluster/actions.h"
+#include "tools/sim/history/judge/judge.h"
+#include "tools/sim/history/operator/choices.h"
+#include "tools/sim/history/store/requests.h"
+#include <inttypes.h>
+#include <stdarg.h>
+#include <string.h>
+
+enum {
+    TICKS_PER_PERIOD = 4,
+    TICKS_PER_WRITE = 2,
+    WRITES_MAX = 64 * STORE_KEYS,
+    /* A write loses one of its messages in half of the cases. */
+    LOST_POSITIONS = 2 * STORE_REPLICAS,
+    PLACE_POLL_MS = 20
+};
+
+void store_report(struct store *store, enum finding kind, const char *format, ...) {
+    struct detail detail;
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(detail.text, sizeof(detail.text), format, arguments);
+    va_end(arguments);
+    if ((store->cluster->findings.mask & 1U << kind) == 0) {
+        judge_report(store->cluster, kind, &detail);
+    }
+}
+
+/* Owners. */
+
+static uint64_t owners_digest(const struct henge_ring *ring) {
+    uint64_t digest = 0;
+    for (uint32_t key = 0; key < STORE_KEYS; key++) {
+        struct henge_route route;
+        const bool has_owners =
+            henge_ring_owners(ring, key_hash(key), STORE_REPLICAS, &route) == HENGE_OK;
+        for (uint32_t i = 0; has_owners && i < route.owners_count; i++) {
+            digest = hash64_pair(digest, hash64_text(henge_ring_name(ring, route.owners[i].slot)));
+        }
+    }
+    return digest | 1;
+}
+
+void store_pin_owners(struct store *store) {
+    const struct machine *machine = &cluster_side(store->cluster, 0).all[0]->machine;
+    const struct henge_view *view;
+    henge_reader_begin(machine->reader, &view);
+    store->pinned_owners = owners_digest(henge_view_ring(view, HENGE_RING_CURRENT));
+    store->pinned_fingerprint = 0;
+    henge_reader_end(machine->reader);
+}
+
+void store_unpin_owners(struct store *store) {
+    store->pinned_owners = 0;
+}
+
+static void judge_owners(struct store *store, const struct machine *machine) {
+    const struct henge_view *view;
+    henge_reader_begin(machine->reader, &view);
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    if (henge_ring_fingerprint(ring) != store->pinned_fingerprint &&
+        owners_digest(ring) != store->pinned_owners) {
+        store_report(store, FINDING_KEYS_MOVED, "keys have other owners on %s", machine->name);
+    }
+    store->pinned_fingerprint = henge_ring_fingerprint(ring);
+    henge_reader_end(machine->reader);
+}
+
+/* Returns the keys that `name` owns in the machine's current ring, as bits. */
+static uint64_t keys_of(const struct machine *machine, const char *name) {
+    const struct henge_view *view;
+    uint64_t keys = 0;
+    henge_reader_begin(machine->reader, &view);
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    const uint32_t slot = henge_ring_slot_of(ring, name);
+    for (uint32_t key = 0; key < STORE_KEYS && slot != HENGE_NO_SLOT; key++) {
+        struct henge_route route;
+        const bool has_owners =
+            henge_ring_owners(ring, key_hash(key), STORE_REPLICAS, &route) == HENGE_OK;
+        for (uint32_t i = 0; has_owners && i < route.owners_count; i++) {
+            keys |= (uint64_t)(route.owners[i].slot == slot) << key;
+        }
+    }
+    henge_reader_end(machine->reader);
+    return keys;
+}
+
+static uint64_t keys_given(const struct store *store, const struct server *server) {
+    const struct servers side = cluster_side(store->cluster, 0);
+    uint64_t keys = 0;
+    for (uint32_t i = 0; i < side.count; i++) {
+        if (side.all[i] != server && engine_is_open(engine_of(side.all[i]))) {
+            keys |= keys_of(&side.all[i]->machine, server->machine.name);
+        }
+    }
+    return keys;
+}
+
+bool store_has_place(const struct store *store, const struct server *server) {
+    return keys_given(store, server) != 0;
+}
+
+void store_await_place(struct store *store, const struct server *server) {
+    const struct engine *engine = engine_of(server);
+    const uint64_t arrivals = engine->arrivals;
+    const uint64_t patience_ms = (uint64_t)STORE_PATIENCE * store->cluster->shape.period_ms;
+    for (uint64_t ms = 0; ms < patience_ms && !store_has_place(store, server);
+         ms += PLACE_POLL_MS) {
+        cluster_wait_ms(store->cluster, PLACE_POLL_MS);
+    }
+    const uint64_t keys = keys_given(store, server);
+    for (uint32_t key = 0; key < STORE_KEYS; key++) {
+        if ((keys >> key & 1) != 0 && (engine->arrivals == arrivals || !engine_has(engine, key))) {
+            store_report(store, FINDING_EMPTY_OWNER, "%s owns key %u, but has not fetched it",
+                         server->machine.name, key);
+        }
+    }
+}
+
+/* Clients. */
+
+static void write_next(struct store *store, const struct engine *via, uint32_t lost) {
+    const uint32_t key = store->writes_sent % STORE_KEYS;
+    const uint64_t bit = UINT64_C(1) << store->writes_sent / STORE_KEYS;
+    store->writes_sent++;
+    if (request_write(via, key, bit, lost)) {
+        store->acknowledged[key] |= bit;
+        store->counts.writes++;
+    }
+}
+
+static bool read_key(struct store *store, const struct engine *via, uint32_t key) {
+    uint64_t value;
+    if (!request_read(via, key, &value)) {
+        return false;
+    }
+    store->counts.reads++;
+    if ((store->acknowledged[key] & ~value) != 0) {
+        store_report(store, FINDING_STALE_READ,
+                     "a read of key %u through %s misses the writes %#" PRIx64, key,
+                     via->machine->name, store->acknowledged[key] & ~value);
+    }
+    return true;
+}
+
+/* Lists the members that could answer for the key, and those that refuse all requests. */
+static void report_no_quorum(struct store *store, const struct servers *side, uint32_t key) {
+    char text[FINDING_DETAIL_BYTES] = "";
+    for (uint32_t i = 0; i < side->count; i++) {
+        const struct engine *engine = engine_of(side->all[i]);
+        const char *state = !engine_is_open(engine)                             ? "is not open"
+                            : !henge_transfers_sees_majority(engine->transfers) ? "sees no majority"
+                            : engine_has(engine, key)                           ? "has it"
+                                                                                : NULL;
+        const size_t used = strlen(text);
+        if (state != NULL) {
+            snprintf(text + used, sizeof(text) - used, "; %s %s", engine->machine->name, state);
+        }
+    }
+    store_report(store, FINDING_QUORUM_LOST, "no member finds a quorum for key %u%s", key, text);
+}
+
+void store_judge_quorums(struct store *store) {
+    const struct servers side = cluster_side(store->cluster, 0);
+    for (uint32_t key = 0; key < STORE_KEYS; key++) {
+        bool has_quorum = false;
+        for (uint32_t i = 0; i < side.count && !has_quorum; i++) {
+            has_quorum = request_has_quorum(engine_of(side.all[i]), key);
+        }
+        if (!has_quorum) {
+            report_no_quorum(store, &side, key);
+            return;
+        }
+    }
+}
+
+static void run_clients(struct store *store) {
+    const struct fleet *fleet = &store->cluster->fleet;
+    struct random *random = &store->random;
+    for (uint32_t i = 0; i < fleet->processes_count; i++) {
+        const struct machine *machine = fleet->processes[i];
+        if (machine->state != MACHINE_RUNNING || !engine_is_open(machine->application)) {
+            continue;
+        }
+        (void)read_key(store, machine->application, between(random, 0, STORE_KEYS - 1));
+        if (store->pinned_owners != 0 && machine->side == 0) {
+            judge_owners(store, machine);
+        }
+    }
+    if (++store->ticks % TICKS_PER_WRITE == 0 && store->writes_sent < WRITES_MAX) {
+        const struct machine *via = fleet->processes[random_below(random, fleet->processes_count)];
+        write_next(store, via->application, between(random, 0, LOST_POSITIONS - 1));
+    }
+    store_judge_quorums(store);
+}
+
+bool store_has_capacity(const struct store *store) {
+    return store->writes_sent < WRITES_MAX / 2;
+}
+
+/* Reviews. */
+
+static bool check_settled(struct cluster *cluster, struct detail *detail_out) {
+    const struct servers side = cluster_side(cluster, 0);
+    for (uint32_t i = 0; i < side.count; i++) {
+        const struct machine *machine = &side.all[i]->machine;
+        const struct engine *engine = engine_of(side.all[i]);
+        const struct henge_view *view;
+        struct henge_member self;
+        henge_reader_begin(machine->reader, &view);
+        const bool is_active =
+            henge_members_by_slot(view, henge_view_self(view), &self) == HENGE_OK &&
+            self.ring_state == HENGE_RING_ACTIVE;
+        const bool is_changing =
+            henge_view_is_ring_pending(view) ||
+            henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_CURRENT)) !=
+                henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_NEXT));
+        henge_reader_end(machine->reader);
+        const char *problem = !engine_is_open(engine) ? "has no open store"
+                              : !is_active            ? "is not ACTIVE"
+                              : is_changing           ? "has a ring that is about to change"
+                              : henge_transfers_waits_for(engine->transfers, NULL, 0) > 0
+                                  ? "waits for a member"
+                                  : NULL;
+        if (problem != NULL) {
+            snprintf(detail_out->text, sizeof(detail_out->text), "%s %s", machine->name, problem);
+            return false;
+        }
+    }
+    return check_tables(cluster, detail_out) && check_rings(cluster, detail_out);
+}
+
+void store_settle(struct store *store) {
+    (void)judge_require(store->cluster, check_settled, STORE_PATIENCE, FINDING_TRANSFERS_STUCK);
+}
+
+void store_review(struct store *store) {
+    store_settle(store);
+    store_unpin_owners(store);
+    const struct servers side = cluster_side(store->cluster, 0);
+    uint64_t stored[STORE_KEYS] = {0};
+    for (uint32_t i = 0; i < side.count; i++) {
+        const uint64_t keys = keys_of(&side.all[i]->machine, side.all[i]->machine.name);
+        for (uint32_t key = 0; key < STORE_KEYS; key++) {
+            stored[key] |= (keys >> key & 1) != 0 ? engine_of(side.all[i])->values[key] : 0;
+        }
+    }
+    for (uint32_t key = 0; key < STORE_KEYS; key++) {
+        if ((store->acknowledged[key] & ~stored[key]) != 0) {
+            store_report(store, FINDING_WRITE_LOST, "no owner of key %u has the writes %#" PRIx64,
+                         key, store->acknowledged[key] & ~stored[key]);
+        }
+        if (!read_key(store, engine_of(side.all[key % side.count]), key)) {
+            store_report(store, FINDING_QUORUM_LOST, "a read of key %u fails when idle", key);
+        }
+    }
+    cluster_note(store->cluster, "read back %" PRIu64 " acknowledged writes", store->counts.writes);
+}
+
+/* The fleet's application. */
+
+static void *start(void *context, struct machine *machine) {
+    struct store *store = context;
+    return engine_start(machine, random_below(&store->random, UINT32_MAX), store->fetch_ms);
+}
+
+static uint64_t tick(void *context) {
+    struct store *store = context;
+    const struct cluster *cluster = store->cluster;
+    if (store->has_clients && cluster->fleet.processes_count > 0) {
+        run_clients(store);
+    }
+    return cluster->fleet.now_ns + cluster->shape.period_ms * NS_PER_MS / TICKS_PER_PERIOD;
+}
+
+void store_init(struct store *store, struct cluster *cluster) {
+    *store = (struct store){.cluster = cluster,
+                            .random = random_of_seed(random_below(&cluster->random, UINT32_MAX))};
+    store->fetch_ms = 50U << between(&store->random, 0, 6);
+    cluster->fleet.application = (struct fleet_application){
+        .context = store, .start = start, .poll = engine_poll, .stop = engine_stop, .tick = tick};
+}
+
+void store_found(struct store *store) {
+    cluster_note(store->cluster, "a fetch takes up to %u ms", store->fetch_ms);
+    act_found(store->cluster);
+    store_settle(store);
+    while (store->writes_sent < STORE_KEYS) {
+        write_next(store, engine_of(store->cluster->servers[0]), LOST_POSITIONS);
+    }
+    store->has_clients = true;
+}
