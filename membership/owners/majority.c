@@ -14,13 +14,19 @@ enum { FOUNDING_PERIODS = 5 };
 /* Phases. */
 
 void majority_fetch(struct owners *owners) {
+    const bool is_established = owners->phase == PHASE_INFORMED && !owners->list.is_forming &&
+                                owners->list.version.kind == LIST_CONFIRMED;
     owners->phase = PHASE_FETCHING;
-    owners->met_ns = owners->waiting_ns = owners->state->now_ns;
-    owners->knows_side = false;
+    owners->waiting_ns = owners->state->now_ns;
+    owners->knows_side = is_established;
+    owners->list.current_ns = TIME_NEVER;
 }
 
 void majority_informed(struct owners *owners) {
     struct owner_list *list = &owners->list;
+    if (owners->phase != PHASE_INFORMED) {
+        owners->informed_ns = owners->state->now_ns;
+    }
     owners->phase = PHASE_INFORMED;
     list->is_forming = false;
     saved_votes_release(&owners->saved, owners->state);
@@ -39,12 +45,10 @@ static void found_cluster(struct owners *owners) {
 }
 
 void majority_answered(struct owners *owners, const struct wire_owners *page,
-                       const struct list_summary *peer, enum list_rank rank) {
-    const bool is_new = owners->phase == PHASE_FETCHING
-                            ? !owners->knows_side
-                            : rank >= RANK_SENIOR && owners->list.version.kind != LIST_CONFIRMED;
+                       const struct list_summary *peer) {
     /* A node that has just found its cluster may have a table that does not show the partition. */
-    if (is_new && page->is_minority && !MUTANT(MINORITY_NOT_INHERITED)) {
+    if (owners->phase == PHASE_FETCHING && !owners->knows_side && page->is_minority &&
+        !MUTANT(MINORITY_NOT_INHERITED)) {
         own_side_presume_minority(&owners->side);
     }
     owners->knows_side |= !peer->is_forming;
@@ -82,7 +86,7 @@ uint64_t majority_since(struct owners *owners) {
 }
 
 void majority_follow(struct owners *owners) {
-    const uint64_t since_ns = time_later(majority_since(owners), owners->doubted_ns);
+    const uint64_t since_ns = time_later(majority_since(owners), owners->informed_ns);
     versions_follow_majority(&owners->list, owners->state,
                              owners->phase == PHASE_INFORMED ? since_ns : TIME_NEVER);
 }

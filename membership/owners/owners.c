@@ -15,7 +15,7 @@ static void after_change(void *context, const struct member_change *change) {
     struct owners *owners = context;
     struct node_state *state = owners->state;
     const uint64_t name_hash = member_at(state, change->slot)->record->name_hash;
-    /* Every name is new to a node that has just started. */
+    /* A name that is new to a node with a doubtful list may be an old owner's. */
     const bool is_new_name = change->is_new && owners->phase == PHASE_INFORMED &&
                              tombstones_find(&state->tombstones, name_hash) == NULL &&
                              missing_find(&owners->list.missing, name_hash) == NULL;
@@ -81,6 +81,7 @@ static bool meets_cluster(const struct owners *owners, const struct owners_conte
 
 void owners_step(struct owners *owners, const struct owners_context *context) {
     if (meets_cluster(owners, context)) {
+        owners->met_ns = owners->state->now_ns;
         majority_fetch(owners);
         repair_start(owners, 0);
     }

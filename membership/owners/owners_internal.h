@@ -21,8 +21,8 @@
 
 enum phase {
     PHASE_ALONE,    /* this process has met no other member yet */
-    PHASE_FETCHING, /* it has not merged a comparable list yet */
-    PHASE_INFORMED  /* it has, or no peer had one */
+    PHASE_FETCHING, /* it has just started or seen a better list, and has not merged one */
+    PHASE_INFORMED  /* it has merged a comparable list, or no peer had one */
 };
 
 struct repair {
@@ -59,7 +59,7 @@ struct owners {
     uint64_t met_ns;         /* when this node met its cluster or was last absent, or TIME_NEVER */
     uint64_t review_ns;      /* the earliest time for the next review of the list */
     uint64_t outnumbered_ns; /* the last step without a majority */
-    uint64_t doubted_ns;     /* when a peer last had a newer list */
+    uint64_t informed_ns;    /* when the fetching last ended */
 };
 
 /* repair.c */
@@ -80,7 +80,7 @@ void majority_fetch(struct owners *owners);
 void majority_informed(struct owners *owners);
 /* A peer whose list is not obsolete has answered a request. */
 void majority_answered(struct owners *owners, const struct wire_owners *page,
-                       const struct list_summary *peer, enum list_rank rank);
+                       const struct list_summary *peer);
 /* See owners_are_settling. */
 bool majority_is_settling(const struct owners *owners);
 /* Returns since when this node has had a majority, or TIME_NEVER. */

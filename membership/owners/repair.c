@@ -164,13 +164,11 @@ static enum list_rank rank_of(const struct owners *owners, const struct list_sum
                                                 : list_rank_of(peer, own, margin_ms(owners->state));
 }
 
-/* A list must not become current while its node knows of a better one. */
+/* A node that knows of a better list fetches it, as if it had just started. Its own then cannot
+ * become current, and the members that are new to it are no substitutes. */
 static void note_rank(struct owners *owners, enum list_rank rank) {
-    if (rank == RANK_NEWER) {
-        owners->doubted_ns = owners->state->now_ns;
-        majority_follow(owners);
-    }
-    if (rank >= RANK_SENIOR) {
+    if (rank >= RANK_SENIOR && owners->phase == PHASE_INFORMED) {
+        majority_fetch(owners);
         repair_hurry(owners);
     }
 }
@@ -282,7 +280,7 @@ static void receive_list(struct owners *owners, const struct fetched_list *fetch
     owners->repair.has_answer = true;
     note_rank(owners, rank);
     if (rank != RANK_OBSOLETE) {
-        majority_answered(owners, &fetched->header, &peer, rank);
+        majority_answered(owners, &fetched->header, &peer);
     }
     if (fetched->header.has_list ? merge_list(owners, fetched, &peer, rank, incoming)
                                  : list_owners_match(&peer, &own)) {

@@ -31,7 +31,7 @@ struct list_summary {
     struct list_version version; /* without confirmed_ms, because clocks may differ */
     uint64_t age_ms;             /* since the confirmation; 0: it is the majority's list now */
     uint32_t forget_dead_ms;
-    bool is_fetching; /* the node has just started, and wants any list */
+    bool is_fetching; /* its own list is in doubt, so the node wants any other */
     bool is_forming;  /* its votes are guesses */
     bool has_majority;
     /* Digests. */

@@ -293,8 +293,7 @@ Test(conditions, restored_members_are_down_until_a_peer_knows_better) {
     cr_expect_eq(down_count(2), 3);
     cr_assert_eq(host_join(2, 0, HOSTS_WAIT_MS), HENGE_OK);
     hosts_run(DETECT_MS);
-    cr_expect_eq(down_count(2), 1);
-    cr_assert_eq(henge_node_evict(hosts[2].node, "gone"), HENGE_OK);
+    cr_expect_eq(down_count(2), 0, "the majority's list lacks the one that is unaccounted for");
     expect_all_healthy();
 }
 

@@ -68,7 +68,7 @@ static void on_step(struct watch *watch, void *state, uint32_t host) {
 static void on_sample(struct watch *watch, void *state) {
     struct claims *own = state;
     const uint32_t host = own->samples++ % watch->hosts_count;
-    const struct gossip_node *node = sim_gossip(watch->sim, host);
+    const struct gossip_node *node = watch->sim != NULL ? sim_gossip(watch->sim, host) : NULL;
     const char *fault = node != NULL ? membership_verify_owners(node->membership) : NULL;
     if (fault != NULL) {
         watch_report(watch, 25, host, SIM_NOBODY, "has a broken list of owners: %s", fault);

@@ -173,6 +173,17 @@ void judge_partition(struct cluster *cluster, uint64_t begun_ns) {
     }
 }
 
+/* Health first expects a member that has stopped to restart, and advises an eviction only later. */
+static bool check_advice(struct cluster *cluster, struct detail *detail_out) {
+    const struct servers nodes = cluster_side(cluster, 0);
+    for (uint32_t i = 0; i < nodes.count; i++) {
+        if (advises_eviction(nodes.all[i])) {
+            return true;
+        }
+    }
+    return check_health(cluster, detail_out);
+}
+
 void judge_repair(struct cluster *cluster) {
     struct detail detail;
     const struct servers nodes = cluster_side(cluster, 0);
@@ -180,7 +191,7 @@ void judge_repair(struct cluster *cluster) {
     if (!check_tables(cluster, &detail)) {
         return;
     }
-    /* The manual says to repeat an eviction on a node that has missed it. */
+    (void)await(cluster, check_advice, PATIENCE, &detail);
     const uint64_t first = random_below(&cluster->random, nodes.count);
     for (uint32_t i = 0; i < nodes.count; i++) {
         struct server *server = nodes.all[(first + i) % nodes.count];
