@@ -176,6 +176,8 @@ void own_record_keep_choices(struct membership *membership, const uint8_t *choic
 /* Replaces a provisional record with a final one, which takes over the predecessor's place in the
  * ring if possible (resumption.h). */
 void own_record_resume(struct membership *membership, const struct record_fields *former);
+/* The majority reports that the predecessor had no place left to take over. */
+void own_record_forgo_place(struct membership *membership);
 void own_record_step(struct membership *membership);
 uint64_t own_record_deadline(const struct membership *membership);
 

@@ -294,6 +294,16 @@ void own_record_resume(struct membership *membership, const struct record_fields
     }
 }
 
+void own_record_forgo_place(struct membership *membership) {
+    const struct node_state *state = &membership->state;
+    place_undo_resumption(&membership->place, state);
+    /* A final record accepts no more offers. If out of memory, the next step publishes it. */
+    if (resumption_is_provisional(member_own(state)->record->payload_version)) {
+        membership->refutation.reported_payload_version = PAYLOAD_VERSION_FINAL;
+        (void)own_record_renew(membership);
+    }
+}
+
 enum henge_status membership_set_ring_state(struct membership *membership,
                                             enum henge_ring_state state, uint64_t now_ns) {
     const struct ring_place place = membership->place;

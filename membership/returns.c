@@ -30,6 +30,19 @@ static bool was_kept(const struct membership *membership, const struct member *m
            dead_ns < state->now_ns - membership->comparison.ring_ns;
 }
 
+/* True if a new process follows one that has no place in this node's ring. A member that was away
+ * with it may still offer it that place (resumption.h), so the process has to be notified. */
+static bool follows_removal(const struct node_state *state, const struct member *member,
+                            const struct member_transition *transition) {
+    const bool is_router =
+        !record_has_weight(member->record) && member->record->ring_state != HENGE_RING_DRAINING;
+    return node_state_keeps_dead_owners(state) && !state->owners->is_placed && !is_router &&
+           (transition->before.is_removed || transition->before.status == HENGE_LEFT) &&
+           transition->after.status < HENGE_DEAD &&
+           transition->after.generation != transition->before.generation &&
+           !transition->is_before_unconfirmed;
+}
+
 static void notice_schedule(struct membership *membership, const struct member *member,
                             const struct member_transition *transition) {
     struct node_state *state = &membership->state;
@@ -46,7 +59,7 @@ static void notice_schedule(struct membership *membership, const struct member *
                      .status = HENGE_ALIVE},
         .dead_ms = update_age_ms(dead_ns),
         .was_kept = was_kept(membership, member, dead_ns),
-        .was_removed = transition->before.is_removed,
+        .was_removed = transition->before.is_removed || follows_removal(state, member, transition),
         .had_majority = had_majority,
         .quorum = (uint16_t)(owner_list_electorate_size(state->owners) / 2 + 1),
         .kind = is_refuted ? NOTICE_RETURNED : NOTICE_FOUND};
@@ -120,6 +133,9 @@ void returns_react(struct membership *membership, uint32_t slot,
         apply_report(membership, &(struct death_report){.reporter = member->record->name_hash,
                                                         .returned_ns = state->now_ns});
     }
+    if (!has_returned && follows_removal(state, member, transition)) {
+        notice_schedule(membership, member, transition);
+    }
     if (!transition_ends_death(transition)) {
         return;
     }
@@ -173,6 +189,10 @@ static void receive_return_notice(struct membership *membership, const struct up
     const struct node_state *state = &membership->state;
     const bool had_majority = is_from_majority(membership, &update->notice, sender);
     struct death_report report;
+    if (update->notice.kind == NOTICE_FOUND && update->notice.was_removed && had_majority &&
+        node_state_is_active(state)) {
+        own_record_forgo_place(membership);
+    }
     if (absence_read_notice(state, update, sender, had_majority, &report)) {
         apply_report(membership, &report);
     }

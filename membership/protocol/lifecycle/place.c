@@ -13,7 +13,8 @@ void place_init(struct ring_place *place, const struct node_state *state,
     *place = (struct ring_place){.wanted = awaits_data ? HENGE_RING_ACTIVE : own->ring_state,
                                  .drains_without_place =
                                      own->ring_state == HENGE_RING_DRAINING && must_ask,
-                                 .awaits_data = awaits_data};
+                                 .awaits_data = awaits_data,
+                                 .starts_joining = awaits_data};
 }
 
 bool place_may_be_resumed(const struct ring_place *place, const struct node_state *state) {
@@ -33,7 +34,7 @@ void place_want(struct ring_place *place, const struct node_state *state, uint8_
         wanted == HENGE_RING_ACTIVE && place->drains_without_place && place->can_refill;
     place->drains_without_place = wanted == HENGE_RING_DRAINING && !state->owners->is_placed &&
                                   (place->drains_without_place || is_shown_joining(state));
-    place->is_choosing_tokens = false;
+    place->is_choosing_tokens = place->starts_joining = false;
     place->wanted = wanted;
 }
 
@@ -59,6 +60,13 @@ void place_predecessor_left(struct ring_place *place, const struct node_state *s
     /* A drain that has ended does not get its place back. A peer's offer is better evidence. */
     if (place->wanted == HENGE_RING_DRAINING && !place->has_resumed) {
         place_lost(place, state);
+    }
+}
+
+void place_undo_resumption(struct ring_place *place, const struct node_state *state) {
+    if (place->has_resumed && !state->owners->is_placed) {
+        place_lost(place, state);
+        place->awaits_data |= place->starts_joining; /* its store may not be open yet */
     }
 }
 

@@ -21,9 +21,11 @@ struct ring_place {
     bool is_choosing_tokens;   /* JOINING until its owner has chosen its tokens */
     bool has_chosen_tokens;    /* the owner chooses them only once */
     bool awaits_data;          /* JOINING until the application has the data for its ranges */
-    bool can_refill;           /* membership_can_refill */
-    uint8_t claimed_labels;    /* membership_claim_labels */
-    bool has_resumed;          /* it took over its predecessor's place, and has not lost it since */
+    bool
+        starts_joining; /* it was configured to await its data, and no command has overridden that */
+    bool can_refill;    /* membership_can_refill */
+    uint8_t claimed_labels; /* membership_claim_labels */
+    bool has_resumed;       /* it took over its predecessor's place, and has not lost it since */
 };
 
 /* If settings->self is JOINING, the node becomes ACTIVE once it has its data. */
@@ -41,6 +43,8 @@ void place_await_data(struct ring_place *place, const struct node_state *state, 
 void place_lost(struct ring_place *place, const struct node_state *state);
 /* A seed reports that the previous process with this name has left, or was evicted. */
 void place_predecessor_left(struct ring_place *place, const struct node_state *state);
+/* The majority had no place for the previous process, so any offer came from an outdated ring. */
+void place_undo_resumption(struct ring_place *place, const struct node_state *state);
 /* Takes over what `former`, the predecessor's record, has of a place. `fields` is the record that
  * this node is about to publish, and may point into `former` afterward. */
 void place_resume(struct ring_place *place, const struct node_state *state,

@@ -227,3 +227,67 @@ Test(places, a_member_that_lost_its_disk_keeps_its_place) {
     run_expecting(LAST, true, 10 * SECOND);
     cr_assert_eq(stores_complete_share(LAST), 0);
 }
+
+enum { RACKED = 9, RACK_FIRST = RACKED - 2 }; /* the last two hosts share a rack */
+
+/* Their saved rings still have each other. Their stores stay closed, so they get no data. */
+static void reboot_rack(uint64_t alone_ms) {
+    for (int i = RACK_FIRST; i < RACKED; i++) {
+        cr_assert_not(is_in_ring(0, i, HENGE_RING_CURRENT));
+        cr_assert_eq(host_start(i), HENGE_OK);
+    }
+    cr_assert_eq(host_join(RACK_FIRST + 1, RACK_FIRST, HOSTS_WAIT_MS), HENGE_OK);
+    stores_run(alone_ms);
+    hosts_tap = NULL;
+    cr_assert_eq(host_join(RACK_FIRST, 0, HOSTS_WAIT_MS), HENGE_OK);
+    stores_run(5 * SECOND);
+    for (int i = RACK_FIRST; i < RACKED; i++) {
+        run_expecting(i, false, 5 * SECOND);
+    }
+}
+
+static void lose_rack(void) {
+    stores_start_all(RACKED);
+    stores_run(30 * SECOND);
+    stores_stop(RACK_FIRST);
+    stores_stop(RACK_FIRST + 1);
+}
+
+static void expect_rack_to_refill(void) {
+    stores_open(RACK_FIRST, 0, NULL);
+    stores_open(RACK_FIRST + 1, 0, NULL);
+    stores_settle();
+    for (int i = RACK_FIRST; i < RACKED; i++) {
+        run_expecting(i, true, SECOND);
+        cr_assert_eq(stores_complete_share(i), 1);
+    }
+}
+
+Test(places, removed_members_that_reboot_together_give_each_other_no_place) {
+    lose_rack();
+    stores_run(REMOVAL);
+    reboot_rack(0);
+    expect_rack_to_refill();
+}
+
+static bool stays_on_its_side(struct host_datagram *datagram) {
+    return (datagram->from >= RACK_FIRST) == (datagram->to >= RACK_FIRST);
+}
+
+Test(places, removed_members_that_reboot_before_their_uplink_keep_no_place) {
+    lose_rack();
+    stores_run(REMOVAL);
+    hosts_tap = stays_on_its_side;
+    reboot_rack(40 * SECOND);
+    expect_rack_to_refill();
+}
+
+Test(places, evicted_members_that_reboot_together_give_each_other_no_place) {
+    lose_rack();
+    for (int i = RACK_FIRST; i < RACKED; i++) {
+        cr_assert_eq(henge_node_evict(hosts[0].node, hosts[i].config.name), HENGE_OK);
+    }
+    stores_run(REMOVAL);
+    reboot_rack(0);
+    expect_rack_to_refill();
+}
