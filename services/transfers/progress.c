@@ -7,6 +7,7 @@
  *
  * To limit gossip, marker updates are paced at 100 per second, so even an empty drain takes about
  * 10 s among 1,000 members. */
+#include "base/min_max.h"
 #include "services/transfers/transfers_internal.h"
 
 /* An event can come before the view that shows the change. */
@@ -248,6 +249,24 @@ static bool mark_shortfall(const struct henge_transfers *transfers, struct short
     return is_hidden || transfers->now_ns - transfers->changed_ns >= stagger_ns(transfers);
 }
 
+static bool sees_majority(const struct henge_transfers *transfers) {
+    return atomic_load_explicit(&transfers->sees_majority, memory_order_relaxed);
+}
+
+static bool is_majority_advertised(const struct henge_transfers *transfers) {
+    return sees_majority(transfers) == (transfers->self->marker.missing != MARKER_NO_MAJORITY);
+}
+
+/* Updates the marker's `missing`. Returns whether that alone is worth an announcement. */
+static bool mark_majority(const struct henge_transfers *transfers, struct marker *marker) {
+    const uint32_t missing = min_of(transfers->holders_missing, MARKER_NO_MAJORITY - 1U);
+    marker->missing = sees_majority(transfers) ? (uint8_t)missing : MARKER_NO_MAJORITY;
+    /* The removal of a holder affects many members together. */
+    return !is_majority_advertised(transfers) ||
+           (marker->missing != transfers->self->marker.missing &&
+            transfers->now_ns - transfers->changed_ns >= stagger_ns(transfers));
+}
+
 /* Advertises this store's progress. Returns whether the next view will show a change. */
 static bool advertise_progress(struct henge_transfers *transfers, struct outlook *outlook) {
     struct store_peer *self = transfers->self;
@@ -270,8 +289,10 @@ static bool advertise_progress(struct henge_transfers *transfers, struct outlook
     const struct shortfall shortfall = shortfall_of(transfers);
     report_shortfall(transfers, shortfall);
     bool has_advertised = false;
-    if (mark_shortfall(transfers, shortfall, &marker) || marker.digest != self->marker.digest ||
-        marker.is_clear != self->marker.is_clear || arrived != transfers->arrived) {
+    const bool has_new_majority = mark_majority(transfers, &marker);
+    if (mark_shortfall(transfers, shortfall, &marker) || has_new_majority ||
+        marker.digest != self->marker.digest || marker.is_clear != self->marker.is_clear ||
+        arrived != transfers->arrived) {
         has_advertised = announce(transfers, &marker, arrived) == HENGE_OK;
     }
     struct store_call call = {
@@ -402,7 +423,8 @@ enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64
     }
     transfers->now_ns = now_ns > transfers->now_ns ? now_ns : transfers->now_ns;
     roster_publish_majority(transfers);
-    if (!had_events && now_ns < transfers->idle_until_ns && progress_is_up_to_date(transfers)) {
+    if (!had_events && now_ns < transfers->idle_until_ns && progress_is_up_to_date(transfers) &&
+        is_majority_advertised(transfers)) {
         *next_ns_out = transfers->idle_until_ns;
         return HENGE_OK;
     }

@@ -270,6 +270,7 @@ static void evaluate_peers(struct henge_transfers *transfers) {
     uint32_t known = 0, reachable = 0, out = 0;
     const struct store_peer *oldest_out = NULL;
     transfers->has_legacy = transfers->has_outsiders = false;
+    transfers->holders_missing = 0;
     for (uint32_t i = peers->count; i-- > 0;) {
         struct store_peer *peer = peers->all[i];
         if (peer != transfers->self) {
@@ -282,6 +283,7 @@ static void evaluate_peers(struct henge_transfers *transfers) {
         const bool is_known = !peer->is_out && (peer_is_in_a_ring(peer) || peer->holds.count > 0);
         known += is_known;
         reachable += is_known && peer->is_up && !peer->is_suspect;
+        transfers->holders_missing += is_known && !peer->is_up && !peer_is_in_a_ring(peer);
         transfers->has_legacy |= peer->is_up && peer->is_legacy;
         transfers->has_outsiders |= peer_is_paired(peer) && !peer->is_in_ring[HENGE_RING_CURRENT];
         if (peer->is_out && !peer_is_in_a_ring(peer)) {

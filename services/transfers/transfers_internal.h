@@ -133,6 +133,7 @@ struct henge_transfers {
     bool missing_changed;  /* since they were last reported to the link */
     bool reaches_holders;  /* most of the peers that own or hold a range are ALIVE */
     _Atomic bool sees_majority;
+    uint32_t holders_missing; /* those that are down, and in neither ring */
 
     /* Set when the rings or the holders change, and handled later in the same poll. */
     bool must_replan;

@@ -106,3 +106,28 @@ Test(history_store, a_store_is_woken_when_its_node_gains_or_loses_the_majority) 
     cr_expect_gt(without_majority, 0);
     finish_with(0);
 }
+
+Test(history_store, no_stop_is_allowed_that_a_missing_holder_makes_cost_the_majority) {
+    found(4);
+    act_retire(cluster, servers[3], STOP_LEAVE); /* without a drain */
+    cluster_wait(cluster, 5);
+    store_settle(&store);
+    cr_expect_not(may_stop(servers[0], 10));
+    cr_assert_eq(henge_node_evict(machine_node(&servers[1]->machine), "n3"), HENGE_OK);
+    procedure_roll_out(cluster, DISK_KEPT);
+    store_review(&store);
+    finish_with(0);
+}
+
+Test(history_store, an_owner_counts_only_once_it_has_regained_its_majority) {
+    found(7);
+    for (uint32_t ms = 5000; ms < 9000; ms += 200) {
+        act_isolate(cluster, servers[4], false);
+        cluster_wait_ms(cluster, ms);
+        act_reconnect(cluster);
+        cr_assert(may_stop(servers[6], STORE_PATIENCE));
+        cr_expect(henge_transfers_sees_majority(engine_of(servers[4])->transfers), "%u ms", ms);
+        store_settle(&store);
+    }
+    finish_with(0);
+}

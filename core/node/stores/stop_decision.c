@@ -75,7 +75,7 @@ static void count_range(struct decision *decision, const struct quorum *quorum, 
     struct henge_stop_range reported = {.size_bytes = sizeof(reported),
                                         .after = range.after,
                                         .until = range.until,
-                                        .ring = quorum->which,
+                                        .ring = (enum henge_ring_which)quorum->which,
                                         .owners_count = quorum->count};
     for (uint32_t i = 0; i < quorum->count; i++) {
         reported.owners[i] = decision->survey->members[quorum->slots[i]].name;
@@ -136,6 +136,31 @@ static struct majority majority_of(const struct decision *decision, const char *
     return role == NULL && is_majority(majority.remaining, majority.all) ? voters : majority;
 }
 
+/* A store also counts the holders that are gone, but have neither handed off nor been evicted. */
+static bool keeps_store_majority(const struct decision *decision, int ring,
+                                 char reason[HENGE_REASON_BYTES]) {
+    const struct stop_survey *survey = decision->survey;
+    const struct henge_ring *current = view_ring_at(survey->view, ring, HENGE_RING_CURRENT);
+    const struct henge_ring *next = view_ring_at(survey->view, ring, HENGE_RING_NEXT);
+    const uint32_t missing = survey->uses[ring].missing;
+    struct majority majority = {.all = missing};
+    for (uint32_t slot = 0; slot < survey->slots; slot++) {
+        if (henge_ring_name(current, slot) != NULL || henge_ring_name(next, slot) != NULL) {
+            majority.all++;
+            majority.remaining +=
+                survey->members[slot].is_present && !survey->members[slot].is_stopping;
+        }
+    }
+    if (missing == 0 || is_majority(majority.remaining, majority.all)) {
+        return true;
+    }
+    (void)snprintf(reason, HENGE_REASON_BYTES,
+                   "only %u of the %u members that hold data would remain, which is no majority, "
+                   "because %u went away without a complete drain; restart or evict those",
+                   majority.remaining, majority.all, missing);
+    return false;
+}
+
 static bool keeps_majorities(const struct decision *decision, char reason[HENGE_REASON_BYTES]) {
     for (int ring = 0; ring < VIEW_RINGS_MAX; ring++) {
         if (view_ring_at(decision->survey->view, ring, HENGE_RING_CURRENT) == NULL) {
@@ -148,6 +173,9 @@ static bool keeps_majorities(const struct decision *decision, char reason[HENGE_
                            "only %u of the %u owners%s%s would remain, which is no majority",
                            majority.remaining, majority.all, role != NULL ? " with the role " : "",
                            role != NULL ? role : "");
+            return false;
+        }
+        if (!keeps_store_majority(decision, ring, reason)) {
             return false;
         }
     }

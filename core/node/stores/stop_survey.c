@@ -11,7 +11,8 @@
 static uint32_t visit_ring_members(const struct henge_view *view, struct candidate *members) {
     uint32_t slots = view->slots;
     for (int i = 0; i < RINGS * VIEW_RINGS_MAX; i++) {
-        const struct henge_ring *ring = view_ring_at(view, i / RINGS, i % RINGS);
+        const struct henge_ring *ring =
+            view_ring_at(view, i / RINGS, (enum henge_ring_which)(i % RINGS));
         size_t left = ring != NULL ? henge_ring_members_count(ring) : 0;
         for (uint32_t slot = 0; left > 0 && slot < HENGE_NO_SLOT; slot++) {
             const char *name = henge_ring_name(ring, slot);
@@ -25,6 +26,18 @@ static uint32_t visit_ring_members(const struct henge_view *view, struct candida
     return slots;
 }
 
+/* An engine serves no requests while its store sees no majority. */
+static bool sees_majority(const struct record *record) {
+    struct markers markers;
+    record_markers(record, &markers);
+    for (uint32_t i = 0; i < markers.count; i++) {
+        if (markers.all[i].missing == MARKER_NO_MAJORITY) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void survey_member(struct stop_survey *survey, const struct view_member *entry,
                           uint32_t slot) {
     const struct stop_facts *facts = survey->facts;
@@ -35,12 +48,14 @@ static void survey_member(struct stop_survey *survey, const struct view_member *
         .name = record->name, .record = record, .is_live = entry->status < HENGE_DEAD};
     member->is_alive = member->is_live && ring_slot_is_up(up, slot);
     member->is_present = member->is_alive && facts->has_answered(facts->context, record);
-    member->is_usable =
+    const bool is_serving =
         member->is_present && record_is_serving(record) && ring_slot_is_serving(up, slot);
+    member->is_usable = is_serving && sees_majority(record);
     member->problem = !member->is_live      ? "down"
                       : !member->is_alive   ? "suspected"
                       : !member->is_present ? "did not answer"
-                      : !member->is_usable  ? "not serving"
+                      : !is_serving         ? "not serving"
+                      : !member->is_usable  ? "sees no majority"
                                             : NULL;
 }
 
@@ -57,7 +72,8 @@ static bool has_arrived(const struct stop_survey *survey, const struct record *r
     return arrived != NULL && strtoull(arrived, NULL, 16) == henge_ring_fingerprint(next);
 }
 
-static void survey_stores(struct stop_survey *survey, const struct record *record) {
+static void survey_stores(struct stop_survey *survey, const struct candidate *member) {
+    const struct record *record = member->record;
     uint32_t counts[VIEW_RINGS_MAX] = {0};
     struct markers markers;
     record_markers(record, &markers);
@@ -68,6 +84,9 @@ static void survey_stores(struct stop_survey *survey, const struct record *recor
             use->has_stores = true;
             use->stores = ++counts[ring] > use->stores ? counts[ring] : use->stores;
             use->replicas |= 1U << markers.all[i].replicas;
+            if (member->is_usable && markers.all[i].missing > use->missing) {
+                use->missing = markers.all[i].missing;
+            }
         }
     }
     if (markers.count == 0 && record_metadata_get(record, STORE_ARRIVED_KEY) != NULL) {
@@ -129,7 +148,7 @@ static bool layout_add(struct stop_survey *survey, int ring, uint32_t replicas) 
     layout->digests = memory_alloc_array(survey->memory, (size_t)survey->slots * RINGS,
                                          sizeof(uint32_t), HENGE_MEMORY_CORE);
     for (int which = 0; which < RINGS; which++) {
-        layout->rings[which] = view_ring_at(survey->view, ring, which);
+        layout->rings[which] = view_ring_at(survey->view, ring, (enum henge_ring_which)which);
         layout->owners[which] =
             memory_alloc(survey->memory, owners_bytes(layout, which), HENGE_MEMORY_CORE);
     }
@@ -226,7 +245,8 @@ static void judge_owners(struct stop_survey *survey, int ring) {
         struct candidate *member = &survey->members[slot];
         member->complete[ring] = member->is_usable ? member_completeness(survey, slot, ring) : 0;
         for (int which = 0; which < RINGS; which++) {
-            if (henge_ring_name(view_ring_at(survey->view, ring, which), slot) == NULL) {
+            if (henge_ring_name(view_ring_at(survey->view, ring, (enum henge_ring_which)which),
+                                slot) == NULL) {
                 continue;
             }
             member->is_owner = true;
@@ -252,7 +272,7 @@ bool stop_survey_take(struct stop_survey *survey, const struct henge_view *view,
         const struct view_member *entry = view_member_at(view, i);
         survey_member(survey, entry, view->view_slots->shown_slots[i]);
         if (entry->status != HENGE_LEFT) {
-            survey_stores(survey, entry->record);
+            survey_stores(survey, &survey->members[view->view_slots->shown_slots[i]]);
         }
     }
     for (int ring = VIEW_RINGS_MAX - 1; ring >= 0; ring--) {

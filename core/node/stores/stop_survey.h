@@ -59,6 +59,7 @@ struct ring_use {
     bool has_stores;
     uint32_t stores;   /* the most that one member has */
     uint32_t replicas; /* a bit for each number that a marker names */
+    uint32_t missing;  /* the most holders outside the rings that one store finds down */
 };
 
 struct stop_survey {

@@ -1,5 +1,6 @@
 /* core/node/stores/store_marker.c - see store_marker.h. */
 #include "core/node/stores/store_marker.h"
+#include "base/min_max.h"
 #include "henge/ring.h"
 #include "membership/state/record.h"
 #include <inttypes.h>
@@ -7,14 +8,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { ROLE, NAME, INSTANCE, DIGEST, CLEAR, REPLICAS, PERCENT, BLOCKER, FIELDS };
+enum { ROLE, NAME, INSTANCE, DIGEST, CLEAR, REPLICAS, PERCENT, BLOCKER, MISSING, FIELDS };
 
 void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]) {
     const int used = snprintf(text_out, STORE_MARKER_BYTES,
                               "%" PRIx32 " %" PRIx32 " %" PRIx32 " %08" PRIx32 " %d %x %x",
                               marker->role_id, marker->name_id, marker->instance, marker->digest,
                               marker->is_clear, marker->replicas, marker->percent);
-    if (marker->blocker != 0) {
+    if (marker->missing != 0) {
+        (void)snprintf(text_out + used, STORE_MARKER_BYTES - (size_t)used, " %" PRIx32 " %x",
+                       marker->blocker, marker->missing);
+    } else if (marker->blocker != 0) {
         (void)snprintf(text_out + used, STORE_MARKER_BYTES - (size_t)used, " %" PRIx32,
                        marker->blocker);
     }
@@ -39,6 +43,7 @@ bool marker_read(const char *text, struct marker *marker_out) {
         marker_out->replicas = (uint8_t)fields[REPLICAS];
         marker_out->percent = (uint8_t)fields[PERCENT];
         marker_out->blocker = (uint32_t)fields[BLOCKER];
+        marker_out->missing = (uint8_t)min_of(fields[MISSING], (uint64_t)MARKER_NO_MAJORITY);
     }
     return count > CLEAR && marker_out->instance != 0;
 }

@@ -1,7 +1,7 @@
 /* core/node/stores/store_marker.h - the metadata pair with which a store (henge/transfers.h)
  * introduces itself and reports its progress. Any thread.
  *
- *     henge.store.NN = ROLE NAME INSTANCE DIGEST CLEAR [REPLICAS PERCENT [BLOCKER]]
+ *     henge.store.NN = ROLE NAME INSTANCE DIGEST CLEAR [REPLICAS PERCENT [BLOCKER [MISSING]]]
  *
  * The fields are hexadecimal numbers, and struct marker describes them. Releases up to 0.6.0 write
  * only the first five, and ignore the others.
@@ -16,7 +16,8 @@
 
 enum {
     STORE_LINKS_MAX = 32, /* stores per node */
-    STORE_MARKER_BYTES = 56
+    STORE_MARKER_BYTES = 56,
+    MARKER_NO_MAJORITY = UINT8_MAX /* see `missing` */
 };
 
 #define STORE_MARKER_PREFIX "henge.store."
@@ -30,9 +31,12 @@ struct marker {
     uint32_t digest; /* of its ranges in the next ring, when it last had all of them; or 0 */
     bool is_clear;   /* it will own nothing, and the owners have everything that it stores */
 
-    uint8_t replicas; /* 0: an older release, which reports neither of the next two fields */
+    uint8_t replicas; /* 0: an older release, which reports none of the next fields */
     uint8_t percent;  /* how much of its share of the current ring is complete, rounded down */
     uint32_t blocker; /* the low bits of the name hash of a dead holder that it waits for, or 0 */
+    /* How many holders are down and in neither ring, but count toward its majority.
+     * MARKER_NO_MAJORITY: henge_transfers_sees_majority is false. */
+    uint8_t missing;
 };
 
 /* The stores of one member, in the order of their keys. */

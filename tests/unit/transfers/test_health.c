@@ -129,8 +129,8 @@ Test(health, a_drained_member_that_returns_is_reported_until_it_is_activated) {
 }
 
 Test(marker, released_and_longest_markers_are_read) {
-    const struct marker longest = {UINT32_MAX, UINT32_MAX, UINT32_MAX, UINT32_MAX,
-                                   true,       8,          100,        UINT32_MAX};
+    const struct marker longest = {UINT32_MAX, UINT32_MAX, UINT32_MAX, UINT32_MAX,        true,
+                                   8,          100,        UINT32_MAX, MARKER_NO_MAJORITY};
     struct marker read;
     char text[STORE_MARKER_BYTES];
     cr_assert(marker_read("0 0 1 0000abcd 0", &read));
@@ -140,4 +140,5 @@ Test(marker, released_and_longest_markers_are_read) {
     marker_write(&longest, text);
     cr_assert(marker_read(text, &read));
     cr_expect(read.replicas == 8 && read.percent == 100 && read.blocker == UINT32_MAX);
+    cr_expect_eq(read.missing, MARKER_NO_MAJORITY);
 }
