@@ -1,11 +1,24 @@
 /* The input as each file of a data_dir. */
 #include "core/storage/installed_file.h"
 #include "core/storage/keys_file.h"
+#include "core/storage/owners_file.h"
 #include "tests/fuzz/fuzz.h"
 
+/* The two files have one format, so both parts are read, or neither. */
+static void read_owners(struct memory *memory) {
+    const struct data_file ring = {.directory = ".", .name = "n", .suffix = "owners"};
+    const struct data_file votes = {.directory = ".", .name = "n", .suffix = "votes"};
+    struct saved_owners *saved = NULL;
+    const enum henge_status status = owners_file_read(memory, &ring, OWNERS_PART_RING, &saved);
+    ASSERT(owners_file_read(memory, &votes, OWNERS_PART_VOTES, &saved) == status);
+    ASSERT(status == HENGE_OK ? saved->size == 2 * saved->ring_size : saved == NULL);
+    saved_owners_destroy(memory, saved);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    static const char *const names[] = {"n.generation", "n.place", "n.peers",   "n.ring",
-                                        "n.installed",  "n.keys",  "n.peer_ids"};
+    static const char *const names[] = {"n.generation", "n.place",     "n.peers",
+                                        "n.ring",       "n.installed", "n.keys",
+                                        "n.peer_ids",   "n.owners",    "n.votes"};
     const struct seal_key configured = {0};
     struct generations generations;
     struct tokens tokens;
@@ -30,5 +43,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     memory_init(&memory, NULL);
     (void)installed_file_read(&memory, ".", "n", &installed);
     installed_ring_release(&memory, installed);
+    read_owners(&memory);
     return 0;
 }

@@ -14,6 +14,26 @@
         (void)type##_get(&body, &decoded);                                                         \
     } while (0)
 
+static bool get_summary(const uint8_t *data, size_t size, struct list_summary *summary_out) {
+    struct bytes_reader reader = bytes_reader_of(data, size);
+    struct wire_owners message;
+    if (!wire_owners_get(&reader, &message) || !message.has_summary) {
+        return false;
+    }
+    *summary_out = message.summary;
+    return true;
+}
+
+/* The halves of the input come from two nodes, which must rank their lists in opposite ways. */
+static void rank_summaries(const uint8_t *data, size_t size) {
+    enum { MARGIN_MS = 20000 };
+    struct list_summary first, second;
+    if (get_summary(data, size / 2, &first) && get_summary(data + size / 2, size / 2, &second)) {
+        ASSERT(list_rank_of(&first, &second, MARGIN_MS) ==
+               RANK_NEWER - list_rank_of(&second, &first, MARGIN_MS));
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct bytes_reader reader = bytes_reader_of(data, size);
     struct record_fields fields;
@@ -38,6 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     DECODE(wire_ring);
     DECODE(wire_offer);
     DECODE(wire_owners);
+    rank_summaries(data, size);
     struct wire_ring topology;
     reader = bytes_reader_of(data, size);
     (void)wire_topology_get(&reader, &topology);

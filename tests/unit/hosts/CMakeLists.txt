@@ -67,14 +67,18 @@ henge_unit_test(test_succession TIER ci
 henge_unit_test(test_majority TIER ci
     SOURCES test_majority.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
+set(owner_list_tests operator.c test_forgetting.c test_owner_lists.c test_saved_lists.c)
+henge_unit_test(test_owner_lists TIER ci
+    SOURCES ${owner_list_tests} ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
+    LINK messenger simulation transfers)
 
 # With each of these mutants of base/mutant.h, the named case must fail.
 if(HENGE_SANITIZE STREQUAL "")
-    henge_test_program(majority_mutants test_majority.c
+    henge_test_program(majority_mutants test_majority.c ${owner_list_tests}
         ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
     henge_link_mutants(majority_mutants runtime node membership)
     target_compile_definitions(majority_mutants PRIVATE HENGE_MUTANTS=1)
-    target_link_libraries(majority_mutants PRIVATE messenger simulation PkgConfig::CRITERION)
+    target_link_libraries(majority_mutants PRIVATE messenger simulation transfers PkgConfig::CRITERION)
     set_target_properties(majority_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
 
     function(majority_finds mutant case)
@@ -95,4 +99,21 @@ if(HENGE_SANITIZE STREQUAL "")
     majority_finds(DEAD_WARNING_ENDLESS dead_routers)
     majority_finds(DEAD_OWNER_EXPIRES waiting)
     majority_finds(ROUTERS_DISPLACE_OWNERS a_full_list)
+
+    henge_mutant_test(majority LISTS_COMPARED_ONCE owner_lists/a_cluster_founded)
+    henge_mutant_test(majority LISTS_NOT_CORRECTED owner_lists/a_missed_replacement)
+    henge_mutant_test(majority LINEAGE_IGNORED owner_lists/wiped_nodes)
+    henge_mutant_test(majority OUTDATED_LIST_UNITED owner_lists/a_node_that_missed)
+    henge_mutant_test(majority BLANK_LIST_COUNTS owner_lists/a_new_node)
+    henge_mutant_test(majority NEWCOMERS_DROPPED owner_lists/a_newcomer)
+    henge_mutant_test(majority VOTES_ALWAYS_UNITED owner_lists/a_new_cluster)
+    henge_mutant_test(majority VOTES_NEVER_UNITED owner_lists/a_missed_confirmation)
+    henge_mutant_test(majority MINORITY_NOT_INHERITED owner_lists/a_node_that_joins)
+    henge_mutant_test(majority OLDER_MEMBERS_UNVERIFIED owner_lists/a_resumed_machine)
+    henge_mutant_test(majority REPLACED_DURING_FAULT owner_lists/one_spare)
+    henge_mutant_test(majority REPLACED_OWNERS_COUNT owner_lists/replaced_owners)
+    henge_mutant_test(majority UNDATED_LIST_UNITED saved_lists/a_list_without_an_age)
+    henge_mutant_test(majority VOTES_NOT_SAVED saved_lists/newcomers)
+    henge_mutant_test(majority FOREIGN_LIST_RESTORED saved_lists/a_storage_server)
+    henge_mutant_test(majority FORGETTING_ADOPTED forgetting/is_not_adopted)
 endif()

@@ -1,0 +1,150 @@
+/* What a restart from a data_dir does to the list of owners (docs/majority.md), in simulated time.
+ * CMakeLists.txt names the mutants that these cases catch. */
+#include "tests/unit/hosts/operator.h"
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <unistd.h>
+
+static void init(void) {
+    operator_begin();
+    use_data_dirs();
+}
+
+TestSuite(saved_lists, .init = init, .fini = operator_end, .timeout = 240);
+
+static void use_storage_policy(void) {
+    configure(~0U, "ring.policy", "storage");
+}
+
+/* Two of five owners gain four more. */
+static void grow_minority(void) {
+    form(HOSTS(0, 4));
+    crash(HOSTS(2, 4));
+    settle();
+    start(HOSTS(5, 8), 0);
+    settle();
+}
+
+static void restart_minority(void) {
+    const unsigned minority = running();
+    cr_assert_eq(with_majority(), 0);
+    crash(minority);
+    restart(minority, 0);
+    settle();
+    cr_assert_eq(with_majority(), 0);
+    expect_missing(minority, HOSTS(2, 4));
+}
+
+Test(saved_lists, newcomers_gain_no_votes_by_restarting) {
+    grow_minority();
+    restart_minority();
+}
+
+Test(saved_lists, storage_servers_gain_no_votes_by_restarting) {
+    use_storage_policy();
+    grow_minority();
+    restart_minority();
+}
+
+/* One of four owners gains three more. Long probe periods keep the day cheap. */
+Test(saved_lists, a_grown_minority_has_no_majority_after_a_day) {
+    configure(~0U, "probe.period_ms", "60s");
+    form(HOST(0) | HOSTS(2, 4));
+    crash(HOSTS(2, 4));
+    settle();
+    start(HOSTS(5, 7), 0);
+    for (int hour = 0; hour < 25; hour++) {
+        run(60 * MINUTE);
+        cr_assert_eq(with_majority(), 0, "in hour %d", hour);
+    }
+    restart_minority();
+}
+
+static void move_to_another_cluster(void) {
+    configure(HOSTS(0, 6), "label", "old");
+    configure(HOSTS(7, 9), "label", "new");
+    form(HOSTS(0, 6));
+    form(HOSTS(7, 9));
+    crash(HOSTS(0, 6));
+    configure(HOST(0), "label", "new");
+    restart(HOST(0), 7);
+    settle();
+    cr_assert_not(henge_condition_is_active(hosts[0].node, "rings_differ"));
+    expect_missing(running(), 0);
+    cr_assert_eq(with_majority(), running());
+}
+
+Test(saved_lists, a_storage_server_leaves_its_list_behind_when_it_moves) {
+    use_storage_policy();
+    move_to_another_cluster();
+}
+
+Test(saved_lists, a_cache_leaves_its_list_behind_when_it_moves) {
+    move_to_another_cluster();
+}
+
+Test(saved_lists, a_new_label_keeps_the_list_of_the_accepted_one) {
+    use_storage_policy();
+    configure(~0U, "label", "old");
+    grow_minority();
+    const unsigned minority = running();
+    crash(minority);
+    configure(~0U, "label", "new");
+    configure(~0U, "accept_label", "old");
+    start(minority, 0);
+    settle();
+    expect_missing(minority, HOSTS(2, 4));
+    cr_assert_eq(with_majority(), 0);
+}
+
+Test(saved_lists, a_list_without_an_age_yields_to_the_majority) {
+    form(HOSTS(0, 3));
+    crash(HOST(0));
+    cr_assert_eq(remove(path_of(0, "votes")), 0);
+    deploy_twice();
+    restart(HOST(0), 9);
+    settle();
+    expect_missing(running(), 0);
+    cr_assert_eq(with_majority(), running());
+}
+
+/* Stops the two survivors of five storage servers. */
+static void stop_survivors(void) {
+    use_storage_policy();
+    form(HOSTS(0, 4));
+    crash(HOSTS(2, 4));
+    settle();
+    crash(HOSTS(0, 1));
+}
+
+static void expect_owners_restored(void) {
+    start(HOSTS(0, 1), 0);
+    settle();
+    expect_missing(running(), HOSTS(2, 4));
+    cr_assert_eq(with_majority(), 0);
+    start(HOST(2), 0);
+    settle();
+    cr_assert_eq(with_majority(), running());
+}
+
+Test(saved_lists, the_owners_are_restored_without_their_votes) {
+    stop_survivors();
+    for (int host = 0; host <= 1; host++) {
+        cr_assert_eq(remove(path_of(host, "votes")), 0);
+    }
+    expect_owners_restored();
+    crash(HOST(0));
+    cr_assert_eq(access(path_of(0, "votes"), F_OK), 0);
+}
+
+Test(saved_lists, damaged_votes_are_set_aside) {
+    stop_survivors();
+    for (int host = 0; host <= 1; host++) {
+        FILE *file = fopen(path_of(host, "votes"), "r+");
+        cr_assert(file != NULL && fseek(file, -9, SEEK_END) == 0 && fputs("ffffffff", file) >= 0);
+        cr_assert_eq(fclose(file), 0);
+    }
+    expect_owners_restored();
+    cr_assert_eq(access(path_of(0, "votes.unused"), F_OK), 0);
+    cr_assert(has_logged(0, "h0.votes"));
+}
