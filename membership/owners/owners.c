@@ -11,16 +11,25 @@ static void before_change(void *context, uint32_t slot) {
     owner_list_uncount(&owners->list, owners->state, slot);
 }
 
+/* A name that is new to a node with a doubtful list may be an old owner's. A dead newcomer has not
+ * replaced any owner yet. */
+static bool may_be_substitute(const struct owners *owners, const struct member_change *change) {
+    const struct node_state *state = owners->state;
+    const uint64_t name_hash = member_at(state, change->slot)->record->name_hash;
+    const struct missing_member *entry = missing_find(&owners->list.missing, name_hash);
+    if (owners->phase != PHASE_INFORMED) {
+        return false;
+    }
+    return entry != NULL ? entry->owns_keys && !entry->is_confirmed && !entry->is_replaced
+                         : change->is_new && tombstones_find(&state->tombstones, name_hash) == NULL;
+}
+
 static void after_change(void *context, const struct member_change *change) {
     struct owners *owners = context;
     struct node_state *state = owners->state;
-    const uint64_t name_hash = member_at(state, change->slot)->record->name_hash;
-    /* A name that is new to a node with a doubtful list may be an old owner's. */
-    const bool is_new_name = change->is_new && owners->phase == PHASE_INFORMED &&
-                             tombstones_find(&state->tombstones, name_hash) == NULL &&
-                             missing_find(&owners->list.missing, name_hash) == NULL;
+    const bool is_candidate = may_be_substitute(owners, change);
     owner_list_follow(&owners->list, state, change);
-    replacements_follow(&owners->replacements, &owners->list, state, change, is_new_name);
+    replacements_follow(&owners->replacements, &owners->list, state, change, is_candidate);
 }
 
 static void on_tombstone(void *context, const struct update *update) {

@@ -110,6 +110,11 @@ static void note_death(struct role_succession *role, struct owner_list *list,
         drop_spare(role);
         return;
     }
+    /* Neither does a substitute that dies before it is confirmed, unless it returns. */
+    if (!state->table.slots[slot].is_confirmed && role->substitutes > 0) {
+        role->substitutes--;
+        return;
+    }
     const struct record *record = member_at(state, slot)->record;
     const bool has_spare = role->spare_generation >= record->generation + SENIORITY_MIN_MS &&
                            is_spare_recent(role, state);
@@ -126,7 +131,7 @@ static uint64_t role_hash_of(const struct record *record) {
 
 void replacements_follow(struct replacements *replacements, struct owner_list *list,
                          struct node_state *state, const struct member_change *change,
-                         bool is_new_name) {
+                         bool is_candidate) {
     if (list->is_placed) {
         return;
     }
@@ -136,7 +141,7 @@ void replacements_follow(struct replacements *replacements, struct owner_list *l
     const bool was_owner = was_live && record_has_weight(before);
     const bool is_owner = change->status != HENGE_LEFT && record_has_weight(record);
     const bool is_newcomer =
-        (is_new_name || was_live) && !state->table.slots[change->slot].is_confirmed;
+        (is_candidate || was_live) && !state->table.slots[change->slot].is_confirmed;
     /* A substitute is not needed for a member that has returned or was evicted. */
     for (uint32_t i = 0; i < replacements->count; i++) {
         struct role_succession *role = &replacements->roles[i];

@@ -31,10 +31,10 @@ void replacements_reset(struct replacements *replacements, const struct node_sta
 /* The substitutes of all roles. */
 uint32_t replacements_pending(const struct replacements *replacements);
 
-/* Call this after owner_list_follow. `is_new_name` is set if nothing was known under that name. */
+/* Call this after owner_list_follow. `is_candidate` is set if the member may be a substitute. */
 void replacements_follow(struct replacements *replacements, struct owner_list *list,
                          struct node_state *state, const struct member_change *change,
-                         bool is_new_name);
+                         bool is_candidate);
 /* Call this with owner_list_confirm, and periodically after that while any substitute is
  * pending. */
 void replacements_confirm(struct replacements *replacements, struct owner_list *list,

@@ -35,6 +35,8 @@ static const struct {
 } histories[] = {
     {"no substitute", {{declare_dead, 1}}, 1},
     {"a substitute after the death", {{declare_dead, 1}, {boot, 9}}, 0},
+    {"a substitute that dies too", {{declare_dead, 1}, {boot, 9}, {declare_dead, 9}}, 2},
+    {"and restarts", {{declare_dead, 1}, {boot, 9}, {declare_dead, 9}, {boot, 9}}, 0},
     {"one substitute for two", {{declare_dead, 1}, {declare_dead, 2}, {boot, 9}}, 1},
     {"a substitute before the death", {{boot, 9}, {wait_s, 60}, {declare_dead, 1}}, 0},
     {"one early substitute for two", {{boot, 9}, {declare_dead, 1}, {declare_dead, 2}}, 1},
