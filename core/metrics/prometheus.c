@@ -94,16 +94,32 @@ static bool condition_at(const struct henge_node *node, size_t index,
                                                                  condition_out)) == HENGE_OK;
 }
 
+/* Conditions that were added after release 0.6 must not displace anything from a buffer that held
+ * all of that release's metrics. */
+static bool is_after_0_6(size_t index) {
+    return index == CONDITION_DATA_INCOMPLETE || index == CONDITION_DRAINED ||
+           index == CONDITION_PLACEMENT_KEPT;
+}
+
+enum selection { SELECT_ACTIVE, SELECT_ACTIVE_AND_0_6, SELECT_REST };
+
 /* The documented buffer sizes account only for the original conditions, so the others take what
  * space is left at the end. They are inserted at `offset`, since a family's samples must be
- * adjacent. Without `with_inactive`, only the active ones are. Returns false if any did not fit. */
+ * adjacent. Returns false if any did not fit. */
 static bool newer_conditions_insert(struct text *text, size_t offset, const struct henge_node *node,
-                                    bool with_inactive) {
+                                    enum selection selection, bool is_listed[CONDITION_COUNT]) {
     struct henge_condition_state condition = {.size_bytes = sizeof(condition)};
     for (size_t index = 0; condition_at(node, index, &condition); index++) {
         const bool is_active = henge_condition_is_active(node, condition.name);
-        if (is_original_condition(condition.name) || !(is_active || with_inactive)) {
+        const bool is_selected =
+            selection == SELECT_REST
+                ? is_after_0_6(index) && !is_listed[index]
+                : is_active || (selection == SELECT_ACTIVE_AND_0_6 && !is_after_0_6(index));
+        if (is_original_condition(condition.name) || !is_selected) {
             continue;
+        }
+        if (index < CONDITION_COUNT) {
+            is_listed[index] = true;
         }
         char line[256] = "";
         struct text sample = {.start = line, .capacity = sizeof(line)};
@@ -120,12 +136,14 @@ static bool newer_conditions_insert(struct text *text, size_t offset, const stru
 }
 
 /* If the buffer is too small for all of them, the active ones matter. */
-static void newer_conditions_add(struct text *text, size_t offset, const struct henge_node *node) {
+static void newer_conditions_add(struct text *text, size_t offset, const struct henge_node *node,
+                                 bool is_listed[CONDITION_COUNT]) {
     const size_t used = text->used;
-    if (!newer_conditions_insert(text, offset, node, true)) {
+    if (!newer_conditions_insert(text, offset, node, SELECT_ACTIVE_AND_0_6, is_listed)) {
         memmove(text->start + offset, text->start + offset + (text->used - used), used - offset);
         text->used = used;
-        (void)newer_conditions_insert(text, offset, node, false);
+        memset(is_listed, 0, CONDITION_COUNT * sizeof(*is_listed));
+        (void)newer_conditions_insert(text, offset, node, SELECT_ACTIVE, is_listed);
     }
 }
 
@@ -197,13 +215,15 @@ enum henge_status henge_stats_prometheus(const struct henge_node *node, char *te
         group_add(&text, METRICS_CONDITIONS, &stats, node)) {
         const size_t conditions_end = text.used;
         (void)group_add(&text, METRICS_TOPOLOGY, &stats, node);
-        newer_conditions_add(&text, conditions_end, node);
+        bool is_listed[CONDITION_COUNT] = {false};
+        newer_conditions_add(&text, conditions_end, node, is_listed);
         if (stats.replica_shards != 0) {
             (void)group_add(&text, METRICS_REPLICA, &stats, node);
         }
         if (stats.transfers_members != 0) {
             (void)group_add(&text, METRICS_TRANSFERS, &stats, node);
         }
+        (void)newer_conditions_insert(&text, conditions_end, node, SELECT_REST, is_listed);
     }
     text_out[text.used] = '\0';
     *bytes_out = text.used;
