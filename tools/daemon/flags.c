@@ -389,14 +389,26 @@ static bool arguments_tidy(int argc, char **argv) {
     return wants_help;
 }
 
-/* Searches the first `count` options, except those that start with `excluded`. NULL if none or
- * several match. */
-static const struct argp_option *only_other_match(const char *prefix, const char *excluded,
-                                                  size_t count) {
+/* The prefixes of the flags that came after a release with a similar one, oldest first. */
+static const char *const later_flags[] = {
+    "suspicion-tolerance-ms", "exit-code-on-conflict", "http-keys", "topology-", "ring-policy",
+    "ring-placement-version"};
+enum { LATER_FLAGS = sizeof(later_flags) / sizeof(later_flags[0]) };
+
+static bool is_as_new_as(const char *flag, size_t later) {
+    while (later < LATER_FLAGS &&
+           strncmp(flag, later_flags[later], strlen(later_flags[later])) != 0) {
+        later++;
+    }
+    return later < LATER_FLAGS;
+}
+
+/* Searches those of the first `count` options that are older than later_flags[later]. NULL if none
+ * or several match. */
+static const struct argp_option *only_older_match(const char *prefix, size_t later, size_t count) {
     const struct argp_option *match = NULL;
     for (const struct argp_option *at = table->options; at < table->options + count; at++) {
-        if (strncmp(at->name, prefix, strlen(prefix)) == 0 &&
-            strncmp(at->name, excluded, strlen(excluded)) != 0) {
+        if (strncmp(at->name, prefix, strlen(prefix)) == 0 && !is_as_new_as(at->name, later)) {
             if (match != NULL) {
                 return NULL;
             }
@@ -407,13 +419,14 @@ static const struct argp_option *only_other_match(const char *prefix, const char
 }
 
 /* A new flag must not make an abbreviation of a released one ambiguous. Each prefix that it shares
- * with exactly one other flag becomes a hidden alias of that flag. */
-static void abbreviations_preserve(const char *new_flag) {
+ * with exactly one older flag becomes a hidden alias of that flag. */
+static void abbreviations_preserve(size_t later) {
+    const char *new_flag = later_flags[later];
     const size_t count = table->options_count;
     for (int bytes = 1; new_flag[bytes] != '\0' && table->options_count < FLAGS_MAX; bytes++) {
         char *prefix = table->names[table->options_count];
         snprintf(prefix, FLAG_NAME_BYTES, "%.*s", bytes, new_flag);
-        const struct argp_option *older = only_other_match(prefix, new_flag, count);
+        const struct argp_option *older = only_older_match(prefix, later, count);
         if (older != NULL) {
             struct argp_option *alias = &table->options[table->options_count++];
             *alias = *older;
@@ -428,11 +441,9 @@ void daemon_flags_parse(const struct program *program, int argc, char **argv,
     static char version[FLAG_NAME_BYTES];
     table_make(program);
     const bool is_short = arguments_tidy(argc, argv);
-    abbreviations_preserve("suspicion-tolerance-ms");
-    abbreviations_preserve("exit-code-on-conflict");
-    abbreviations_preserve("http-keys");
-    abbreviations_preserve("topology-");
-    abbreviations_preserve("ring-policy");
+    for (size_t later = 0; later < LATER_FLAGS; later++) {
+        abbreviations_preserve(later);
+    }
     help_arrange(is_short);
     const struct argp argp = {.options = table->options,
                               .parser = option_parse,
