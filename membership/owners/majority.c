@@ -51,7 +51,9 @@ void majority_answered(struct owners *owners, const struct wire_owners *page,
         !MUTANT(MINORITY_NOT_INHERITED)) {
         own_side_presume_minority(&owners->side);
     }
-    owners->knows_side |= !peer->is_forming;
+    /* In a cluster that is forming, a peer that knows the same owners is the best source there
+     * is. */
+    owners->knows_side |= !peer->is_forming || peer->live == owners->list.live_digest;
     /* The list of an older peer may never become comparable, so it is not worth waiting for. */
     if (!peer->is_forming && page->has_summary) {
         owners->waiting_ns = owners->state->now_ns;

@@ -54,7 +54,7 @@ struct owners {
     struct saved_votes *saved; /* NULL once this node is informed */
     bool has_saved_ring;       /* its version also covers the members that are restored with it */
     enum phase phase;
-    bool knows_side;         /* a peer with a real list has answered */
+    bool knows_side;         /* a peer that can tell has answered */
     uint64_t waiting_ns;     /* when one last did, or else when the fetching began */
     uint64_t met_ns;         /* when this node met its cluster or was last absent, or TIME_NEVER */
     uint64_t review_ns;      /* the earliest time for the next review of the list */

@@ -4,6 +4,28 @@
 #include "base/min_max.h"
 #include "membership/state/dead_owners.h"
 
+/* A node that has merged a current list has had no break. */
+static void note_break(struct list_version *version, const struct node_state *state,
+                       uint64_t current_ns) {
+    const uint64_t now_ms = node_state_wall_ms(state);
+    const uint64_t current_ms = now_ms - min_of(now_ms, (state->now_ns - current_ns) / NS_PER_MS);
+    if (version->kind == LIST_CONFIRMED &&
+        version->confirmed_ms + node_state_settling_ns(state) / NS_PER_MS < current_ms) {
+        version->break_from_ms = version->confirmed_ms;
+        version->break_until_ms = current_ms;
+    }
+}
+
+/* 0 stands for never in both. */
+static uint32_t seconds_ago(uint64_t now_ms, uint64_t time_ms) {
+    const uint64_t seconds = (now_ms - min_of(now_ms, time_ms)) / 1000 + 1;
+    return time_ms == 0 ? 0 : (uint32_t)min_of(seconds, (uint64_t)UINT32_MAX);
+}
+
+static uint64_t time_ago(uint64_t now_ms, uint32_t seconds) {
+    return seconds == 0 ? 0 : now_ms - min_of(now_ms, (seconds - 1) * UINT64_C(1000));
+}
+
 void versions_follow_majority(struct owner_list *list, const struct node_state *state,
                               uint64_t majority_ns) {
     if (majority_ns == TIME_NEVER) {
@@ -13,6 +35,7 @@ void versions_follow_majority(struct owner_list *list, const struct node_state *
         list->current_ns = majority_ns + node_state_settling_ns(state);
     }
     if (node_state_has_current_list(state)) {
+        note_break(&list->version, state, list->current_ns);
         list->version.kind = LIST_CONFIRMED;
         list->version.is_approximate = false;
         list->version.confirmed_ms = node_state_wall_ms(state);
@@ -29,6 +52,11 @@ static void merge_equal(struct list_version *own, const struct list_version *pee
     }
     own->kind = peer->kind > own->kind ? peer->kind : own->kind;
     own->confirmed_ms = max_of(own->confirmed_ms, peer->confirmed_ms);
+    /* The same break comes back slightly later from each peer, and must not drift. */
+    if (peer->break_from_ms > own->break_until_ms) {
+        own->break_from_ms = peer->break_from_ms;
+        own->break_until_ms = peer->break_until_ms;
+    }
 }
 
 void versions_merge(struct owner_list *list, const struct node_state *state,
@@ -38,6 +66,8 @@ void versions_merge(struct owner_list *list, const struct node_state *state,
     struct list_version version = peer->version;
     version.confirmed_ms = is_confirmed ? now_ms - min_of(now_ms, peer->age_ms) : 0;
     version.forgotten_ms = list->version.forgotten_ms;
+    version.break_from_ms = time_ago(now_ms, peer->break_from_s);
+    version.break_until_ms = time_ago(now_ms, peer->break_until_s);
     if (rank >= RANK_SENIOR) {
         list->version = version;
         if (list->current_ns != TIME_NEVER) {
@@ -78,14 +108,16 @@ static uint32_t evictions_digest(const struct node_state *state) {
 struct list_summary versions_summarize(const struct node_state *state) {
     const struct owner_list *list = state->owners;
     const bool keeps_records = node_state_keeps_dead_owners(state);
-    return (struct list_summary){.version = list->version,
-                                 .age_ms = node_state_list_age_ms(state),
-                                 .forget_dead_ms =
-                                     (uint32_t)(node_state_forget_dead_ns(state) / NS_PER_MS),
-                                 .is_forming = list->is_forming,
-                                 .live = list->live_digest,
-                                 .votes = list->newcomers_digest + list->missing_digest,
-                                 .evictions = evictions_digest(state),
-                                 .records = keeps_records ? (uint32_t)dead_owners_digest(state) : 0,
-                                 .keeps_records = keeps_records};
+    return (struct list_summary){
+        .version = list->version,
+        .age_ms = node_state_list_age_ms(state),
+        .break_from_s = seconds_ago(node_state_wall_ms(state), list->version.break_from_ms),
+        .break_until_s = seconds_ago(node_state_wall_ms(state), list->version.break_until_ms),
+        .forget_dead_ms = (uint32_t)(node_state_forget_dead_ns(state) / NS_PER_MS),
+        .is_forming = list->is_forming,
+        .live = list->live_digest,
+        .votes = list->newcomers_digest + list->missing_digest,
+        .evictions = evictions_digest(state),
+        .records = keeps_records ? (uint32_t)dead_owners_digest(state) : 0,
+        .keeps_records = keeps_records};
 }

@@ -18,6 +18,14 @@ static bool may_have_forgotten_too_much(const struct list_summary *list,
            !MUTANT(FORGETTING_ADOPTED);
 }
 
+/* True if the other list was still the majority's while no majority held this one. */
+static bool has_branched(const struct list_summary *list, const struct list_summary *other,
+                         uint64_t margin_ms) {
+    return other->version.kind == LIST_CONFIRMED && list->age_ms < other->age_ms &&
+           other->age_ms + margin_ms < list->break_from_s * UINT64_C(1000) &&
+           other->age_ms > list->break_until_s * UINT64_C(1000) && !MUTANT(BRANCH_SUPERSEDES);
+}
+
 static bool supersedes(const struct list_summary *list, const struct list_summary *other,
                        uint64_t margin_ms) {
     const struct list_version *version = &list->version, *other_version = &other->version;
@@ -36,7 +44,7 @@ static bool supersedes(const struct list_summary *list, const struct list_summar
         other_version->kind == LIST_UNCONFIRMED ||
         (other->age_ms > list->age_ms && other->age_ms - list->age_ms > margin_ms);
     return is_later && have_one_lineage(version, other_version, margin_ms) &&
-           !MUTANT(OUTDATED_LIST_UNITED);
+           !has_branched(list, other, margin_ms) && !MUTANT(OUTDATED_LIST_UNITED);
 }
 
 enum list_rank list_rank_of(const struct list_summary *peer, const struct list_summary *own,
@@ -48,7 +56,9 @@ enum list_rank list_rank_of(const struct list_summary *peer, const struct list_s
         return RANK_OBSOLETE;
     }
     if (have_one_lineage(&peer->version, &own->version, margin_ms)) {
-        return RANK_EQUAL;
+        return has_branched(peer, own, margin_ms)   ? RANK_JUNIOR
+               : has_branched(own, peer, margin_ms) ? RANK_SENIOR
+                                                    : RANK_EQUAL;
     }
     const bool is_confirmed = peer->version.kind == LIST_CONFIRMED;
     const bool is_senior = is_confirmed != (own->version.kind == LIST_CONFIRMED)

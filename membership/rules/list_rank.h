@@ -19,17 +19,21 @@ enum list_kind {
 };
 
 struct list_version {
-    uint64_t lineage;      /* in ms since 1970, like the next two */
+    uint64_t lineage;      /* in ms since 1970, like all of these */
     uint64_t confirmed_ms; /* only for LIST_CONFIRMED */
     uint64_t forgotten_ms; /* when ring.forget_dead_ms last took an owner off the list, or 0 */
-    uint8_t kind;          /* enum list_kind */
-    bool is_approximate;   /* the lineage is derived from the dates that release 0.6 keeps */
+    /* The last time that the list was confirmed again after a break. Other nodes may have been the
+     * majority in between, and this list does not descend from theirs. Both are 0 for none. */
+    uint64_t break_from_ms, break_until_ms;
+    uint8_t kind;        /* enum list_kind */
+    bool is_approximate; /* the lineage is derived from the dates that release 0.6 keeps */
 };
 
 /* What two nodes exchange to compare their lists. */
 struct list_summary {
-    struct list_version version; /* without confirmed_ms, because clocks may differ */
+    struct list_version version; /* without the times that follow, because clocks may differ */
     uint64_t age_ms;             /* since the confirmation; 0: it is the majority's list now */
+    uint32_t break_from_s, break_until_s; /* ago */
     uint32_t forget_dead_ms;
     bool is_fetching; /* its own list is in doubt, so the node wants any other */
     bool is_forming;  /* its votes are guesses */
@@ -45,7 +49,7 @@ struct list_summary {
 /* Of a peer's list, relative to this node's. */
 enum list_rank {
     RANK_OBSOLETE, /* an earlier version of this node's list */
-    RANK_JUNIOR,   /* unrelated, and of a younger or unconfirmed cluster */
+    RANK_JUNIOR,   /* unrelated, and of a younger or unconfirmed cluster; or a later branch */
     RANK_EQUAL,    /* of the same lineage, and equally current */
     RANK_SENIOR,
     RANK_NEWER

@@ -68,10 +68,12 @@ def processes(side):
 
 
 def unsettled(side, down, has_majority):
+    """With down=None, any number of members may be down."""
     expected = processes(side)
     for member in side:
         info = member.ask("info")
-        if (found := (info["members_down"], info["has_majority"])) != (down, has_majority):
+        found = (None if down is None else info["members_down"], info["has_majority"])
+        if found != (down, has_majority):
             return f"{member.name} has {found} instead of {down, has_majority}"
         if different := member.active() ^ expected:
             return f"{member.name} disagrees about {different}"
@@ -122,7 +124,13 @@ def check_heal(survivors, absent, added):
         check_survivors()
         unaware = [member.name for member in absent
                    if member.ask("info")["absences"] == before[member]]
-        return f"{unaware} count no absence" if unaware else unsettled(everyone, 1, True)
+        if unaware:
+            return f"{unaware} count no absence"
+        # A newcomer replaces the crashed member, which the former minority may then stop listing.
+        down = [member.ask("info")["members_down"] for member in everyone]
+        if set(down[:len(survivors)]) != {1} or max(down) != 1:
+            return f"they list {down} members as down"
+        return unsettled(everyone, None, True)
 
     heal()
     until(problem)

@@ -102,6 +102,7 @@ if(HENGE_SANITIZE STREQUAL "")
 
     henge_mutant_test(majority LISTS_COMPARED_ONCE owner_lists/a_cluster_founded)
     henge_mutant_test(majority LISTS_NOT_CORRECTED owner_lists/a_missed_replacement)
+    henge_mutant_test(majority BRANCH_SUPERSEDES saved_lists/evicted_machines)
     henge_mutant_test(majority LINEAGE_IGNORED owner_lists/wiped_nodes)
     henge_mutant_test(majority OUTDATED_LIST_UNITED owner_lists/a_node_that_missed)
     henge_mutant_test(majority BLANK_LIST_COUNTS owner_lists/a_new_node)

@@ -103,7 +103,6 @@ Test(owner_lists, a_missed_replacement_is_corrected_without_a_majority) {
 }
 
 Test(owner_lists, a_newcomer_that_died_in_the_minority_stays_listed) {
-    configure(HOST(5), "role", "web"); /* so that it is no substitute */
     form(HOSTS(0, 4));
     partition(HOSTS(3, 5));
     settle();

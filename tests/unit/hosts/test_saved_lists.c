@@ -60,6 +60,27 @@ Test(saved_lists, a_grown_minority_has_no_majority_after_a_day) {
     restart_minority();
 }
 
+Test(saved_lists, evicted_machines_that_meet_each_other_first_drop_no_owner) {
+    use_storage_policy();
+    form(HOSTS(0, 2));
+    crash(HOSTS(1, 2));
+    settle();
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h1"), HENGE_OK);
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h2"), HENGE_OK);
+    start(HOSTS(3, 8), 0);
+    settle();
+    crash(HOSTS(5, 8));
+    settle();
+    partition(HOSTS(1, 2));
+    restart(HOSTS(1, 2), 1);
+    settle();
+    cr_assert_eq(with_majority(), HOSTS(1, 2));
+    partition(0);
+    run(3 * MINUTE);
+    expect_missing(running(), HOSTS(5, 8));
+    cr_assert_eq(with_majority(), 0);
+}
+
 static void move_to_another_cluster(void) {
     configure(HOSTS(0, 6), "label", "old");
     configure(HOSTS(7, 9), "label", "new");
