@@ -2,10 +2,10 @@
  * and only after the whole delay.
  *
  * The node must have claimed a majority throughout the removal delay, the member must have been
- * dead for that long, and the node must consider at most a quarter of its ring's owners dead. I25
- * checks the claim itself, but a node that is known to be in a minority (sides.h) is reported here
- * too. */
-#include "membership/state/table.h"
+ * dead for that long, and the node must consider at most a quarter of its ring's owners dead, not
+ * counting replaced ones. I25 checks the claim itself, but a node that is known to be in a minority
+ * (sides.h) is reported here too. */
+#include "membership/state/owner_list.h"
 #include "tools/sim/checkers/checker.h"
 #include <stdlib.h>
 
@@ -60,18 +60,26 @@ static bool is_in_minority(const struct watch *watch, uint32_t host) {
            since_ns + sides->notice_ns < watch->now_ns;
 }
 
-/* The subject has just been removed, so it is counted separately. */
-static bool are_too_many_dead(const struct watch *watch, uint32_t host) {
-    const struct table *table = membership_table(sim_gossip(watch->sim, host)->membership);
-    uint32_t owners = 1;
-    uint32_t dead = 1;
+static bool is_replaced(const struct membership *membership, const struct member *member) {
+    const struct missing_member *entry =
+        missing_find(&membership_owner_list(membership)->missing, member->record->name_hash);
+    return entry != NULL && entry->is_replaced;
+}
+
+/* The subject has just been removed, but still counts. */
+static bool are_too_many_dead(const struct watch *watch, const struct sight *sight) {
+    const struct membership *membership = sim_gossip(watch->sim, sight->host)->membership;
+    const struct table *table = membership_table(membership);
+    uint32_t owners = 0;
+    uint32_t dead = 0;
     for (uint32_t slot = 0; slot < table->count; slot++) {
         const struct member *member = table_member(table, slot);
+        const bool is_subject = slot == sight->change->slot;
         if (member->record != NULL && member->record->weight > 0 && member->status != HENGE_LEFT &&
-            !member->is_removed) {
+            (!member->is_removed || is_subject) && !is_replaced(membership, member)) {
             owners++;
-            dead +=
-                member->status == HENGE_DEAD && member->record->ring_state != HENGE_RING_JOINING;
+            dead += member->status == HENGE_DEAD &&
+                    (member->record->ring_state != HENGE_RING_JOINING || is_subject);
         }
     }
     return 4 * dead > owners;
@@ -95,8 +103,7 @@ static const char *objection_to(const struct watch *watch, const struct removals
     if (is_of_death(subject, sight) && is_within_delay(watch, subject->dead_ns)) {
         return "before it has been dead for the whole delay";
     }
-    return are_too_many_dead(watch, sight->host) ? "while over a quarter of the owners are dead"
-                                                 : NULL;
+    return are_too_many_dead(watch, sight) ? "while over a quarter of the owners are dead" : NULL;
 }
 
 static void on_change(struct watch *watch, void *state, const struct sight *sight) {
