@@ -68,7 +68,7 @@ bool majority_is_settling(const struct owners *owners) {
 /* True if this node has started during a fault, and neither a peer nor its own quorum check has yet
  * told it which side it is on. */
 static bool awaits_first_side(const struct owners *owners) {
-    return owners->list.is_forming && !owners->knows_side &&
+    return owners->list.is_forming && !owners->repair.has_answer &&
            owners->list.groups[GROUP_OWNERS].suspect > 0 &&
            owners->side.cluster.quorum_check.open != NULL;
 }

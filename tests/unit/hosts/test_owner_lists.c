@@ -223,3 +223,13 @@ Test(owner_lists, the_log_gives_the_reason_for_each_change) {
         cr_expect(has_logged(1, changes[i]), "%s", changes[i]);
     }
 }
+
+Test(owner_lists, a_cluster_that_is_forming_keeps_its_majority_through_crashes) {
+    start(HOSTS(0, 9), 0);
+    run(SECOND / 2);
+    crash(HOSTS(6, 9));
+    for (int poll = 0; poll < 100; poll++) {
+        run(SECOND / 10);
+        cr_assert_eq(with_majority(), HOSTS(0, 5), "after %d ms", 100 * poll);
+    }
+}
