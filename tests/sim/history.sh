@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # history.sh HENGE-SIM ROOT: the command line of henge sim --history. A seed is the same history in
 # every process, whatever has run before it.
+# shellcheck source=/dev/null disable=SC2154 # common.sh sets scratch
 . "$2/tests/checks/common.sh"
 sim=$1
 
