@@ -223,11 +223,16 @@ static struct list_summary summary_of(const struct owners *owners,
     return summary;
 }
 
-/* An older peer shows no lineage. Newcomers that have met each other first are settled too, but are
+/* An older peer shows no lineage, and adopts the dates of a list without its votes. So its own votes
+ * count only once it is settled. Newcomers that have met each other first are settled too, but are
  * no voters here, and do not know all owners. */
-static bool shows_confirmation(const struct owners *owners, const struct fetched_list *fetched) {
+static bool shares_votes(const struct owners *owners, const struct fetched_list *fetched,
+                         enum list_rank rank) {
+    if (fetched->header.has_summary) {
+        return rank == RANK_EQUAL;
+    }
     const uint32_t slot = table_find(&owners->state->table, fetched->sender);
-    return !fetched->header.has_summary && fetched->header.is_settled &&
+    return fetched->header.is_settled &&
            ((slot != NO_SLOT && owner_list_includes(&owners->list, GROUP_VOTERS, slot)) ||
             fetched->header.voters >= head_count_total(owners->list.groups[GROUP_OWNERS]));
 }
@@ -248,7 +253,7 @@ static bool merge_list(struct owners *owners, const struct fetched_list *fetched
                                                 !fetched->header.omits_newcomers};
     if (rank >= RANK_SENIOR || (rank != RANK_OBSOLETE && owners->list.is_forming)) {
         merge.votes = MUTANT(VOTES_ALWAYS_UNITED) ? VOTES_UNITED : VOTES_COPIED;
-    } else if (rank == RANK_EQUAL || shows_confirmation(owners, fetched)) {
+    } else if (shares_votes(owners, fetched, rank)) {
         merge.votes = MUTANT(VOTES_NEVER_UNITED) ? VOTES_KEPT : VOTES_UNITED;
     }
     const bool is_complete = list_merge(&merge);

@@ -1,6 +1,7 @@
 /* test_list_exchange.c - how a node asks for the list of owners, and how it answers. The peers send
  * no summaries, like those of release 0.6. */
 #include "membership/owners/replacements.h"
+#include "membership/state/dead_owners.h"
 #include "tests/unit/membership/majority/scripted_peers.h"
 
 TestSuite(list_exchange, .fini = stop);
@@ -149,6 +150,26 @@ Test(list_exchange, a_settled_peer_confirms_the_newcomers_of_a_node_without_a_ma
                    &dead, 1);
     assert_group(GROUP_VOTERS, 4, 1, 1);
     cr_assert(membership_has_majority(node));
+}
+
+/* A replaced owner that returns to a minority adopts its dates, and still takes itself for a voter. */
+Test(list_exchange, equal_dates_from_an_unsettled_peer_confirm_no_newcomer) {
+    form(5);
+    self->settings.keeps_dead_owners = true;
+    for_each(2, 4, declare_dead);
+    for_each(5, 6, boot);
+    run(6 * SECOND);
+    await_request();
+    const uint32_t peer = owners->to;
+    const struct compared dates = {.lists_dead_owners = true,
+                                   .dead_owners = dead_owners_digest(self),
+                                   .list_age = dead_owners_age(self)};
+    owners_compared(node->owners, slot_of(peer), &dates);
+    const struct wire_owner dead[] = {item_of(2, OWNER_DEAD), item_of(3, OWNER_DEAD),
+                                      item_of(4, OWNER_DEAD)};
+    deliver_owners(peer, (struct wire_owners){.kind = OWNERS_PAGE, .voters = 7}, dead, ROWS(dead));
+    assert_group(GROUP_VOTERS, 2, 0, 3);
+    cr_assert_not(membership_has_majority(node));
 }
 
 Test(list_exchange, a_shorter_list_confirms_newcomers_only_if_a_voter_sends_it) {
