@@ -8,6 +8,15 @@ bool member_compares_lists(const struct member *member) {
     return (record_features(member->record) & HENGE_FEATURE_OWNER_DIGEST) != 0;
 }
 
+bool has_older_members(const struct node_state *state) {
+    for (uint32_t i = 0; i < state->table.live_count; i++) {
+        if (!member_compares_lists(member_at(state, state->table.live[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The number of voters is all that the page says about the live owners. */
 static bool has_same_live_owners(const struct node_state *state,
                                  const struct fetched_list *fetched) {

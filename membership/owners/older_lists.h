@@ -17,6 +17,8 @@
 
 /* Whether the member exchanges summaries. */
 bool member_compares_lists(const struct member *member);
+/* Whether any live member does not. Visits all of them. */
+bool has_older_members(const struct node_state *state);
 
 /* The summary of a list that has come without one, from a process of this generation. */
 struct list_summary older_list_summary(const struct node_state *state,

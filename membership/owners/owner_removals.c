@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/min_max.h"
 #include "base/mutant.h"
+#include "membership/owners/older_lists.h"
 #include "membership/owners/removal_plan.h"
 #include "membership/state/dead_owners.h"
 #include "membership/state/suspicion.h"
@@ -25,6 +26,10 @@ static struct kept_owners count_kept(const struct node_state *state) {
             kept.vacant += !dead_owner_is_replaced(state, slot);
             kept.oldest_ns = max_of(kept.oldest_ns, age_of(state, slot));
         }
+    }
+    /* Release 0.6 can confirm substitutes in a minority, so its stricter bound applies. */
+    if (kept.vacant < kept.count && has_older_members(state)) {
+        kept.vacant = kept.count;
     }
     return kept;
 }

@@ -223,7 +223,7 @@ static struct list_summary summary_of(const struct owners *owners,
     return summary;
 }
 
-/* An older peer shows no lineage, and adopts the dates of a list without its votes. So its own votes
+/* An older peer shows no lineage, and adopts the dates of a list without its votes. So its votes
  * count only once it is settled. Newcomers that have met each other first are settled too, but are
  * no voters here, and do not know all owners. */
 static bool shares_votes(const struct owners *owners, const struct fetched_list *fetched,

@@ -152,7 +152,7 @@ Test(list_exchange, a_settled_peer_confirms_the_newcomers_of_a_node_without_a_ma
     cr_assert(membership_has_majority(node));
 }
 
-/* A replaced owner that returns to a minority adopts its dates, and still takes itself for a voter. */
+/* A replaced owner that returns to a minority adopts its dates, but keeps its own vote. */
 Test(list_exchange, equal_dates_from_an_unsettled_peer_confirm_no_newcomer) {
     form(5);
     self->settings.keeps_dead_owners = true;
