@@ -119,7 +119,7 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts: [{name: server, mountPath: /data}]
         # Reports the server's health to henged. A stock image has no `henge` command, and only henged's own user may
-        # open its control socket, so this runs apart from the server. A pass outlasts several rounds, so a late one does no harm.
+        # open its control socket, so this runs apart from the server. A pass stays valid for several rounds, so a late one does no harm.
         - name: check
           image: henge
           imagePullPolicy: IfNotPresent

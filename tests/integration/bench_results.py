@@ -526,7 +526,7 @@ class Suspension(Case):
         self.assertEqual(bench.returncode, 0, printed)
         return printed
 
-    def test_every_format_reports_a_pause_that_outlasts_its_phase(self) -> None:
+    def test_every_format_reports_a_pause_longer_than_its_phase(self) -> None:
         printed = self.suspend("--csv r.csv --html r.html --svg r.svg")
         for text in (printed, Path("r.html").read_text(), Path("r.svg").read_text()):
             self.assertRegex(text, "[Ss]uspended during.* idle")

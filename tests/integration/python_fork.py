@@ -110,7 +110,7 @@ class Fork(unittest.TestCase):
     def test_a_child_can_use_stderr_after_a_short_stall(self):
         self.write_to_full_stderr("", "forking")
 
-    def test_a_child_can_use_stderr_after_a_stall_that_outlasts_the_wait(self):
+    def test_a_child_can_use_stderr_after_a_stall_longer_than_the_wait(self):
         self.write_to_full_stderr("henge._log._FORK_WAIT_S = 0.1", "forked")
 
     def test_a_child_inherits_no_lock_of_a_handler(self):
