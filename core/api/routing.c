@@ -83,3 +83,19 @@ enum henge_status henge_view_route_many(const struct henge_view *view, const uin
     }
     return status;
 }
+
+static const struct henge_ring *ring_for(const struct henge_view *view, const char *role,
+                                         enum henge_ring_which which) {
+    return role == NULL ? henge_view_ring(view, which) : henge_view_ring_of_role(view, role, which);
+}
+
+/* Applications send this value to each other, so the formula must not change. The factor keeps a
+ * join distinct from the drain that undoes it. */
+uint64_t henge_view_rings_fingerprint(const struct henge_view *view, const char *role) {
+    const struct henge_ring *current = ring_for(view, role, HENGE_RING_CURRENT);
+    if (current == NULL) {
+        return 0;
+    }
+    return 3 * henge_ring_fingerprint(current) +
+           henge_ring_fingerprint(ring_for(view, role, HENGE_RING_NEXT));
+}

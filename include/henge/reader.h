@@ -62,6 +62,10 @@ HENGE_PUBLIC void henge_reader_end(struct henge_reader *reader);
  * scanning the ranges that move. Pin a view inside a section or while it is already pinned. Pins
  * are counted: release each one, from any thread, before henge_node_destroy.
  *
+ * A storage engine must hold the view in which it accepted a write until that write is stored. That
+ * is how henge/transfers.h knows when no more writes can arrive in a range that has moved away. So
+ * check the route, pin the view, end the section, and unpin the view after the commit.
+ *
  * Pinned views count against the same memory as those of stalled readers. It suffices for at least
  * live_views_max views, and normally for far more. While it is used up, no new view is published,
  * and the node raises the warning `views_blocked`. henge_view_is_up continues to report current

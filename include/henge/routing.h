@@ -82,6 +82,14 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_view_route_many(const struct henge_view *view, const uint64_t *hashes, size_t count,
                       size_t replicas, struct henge_route *routes_out);
 
+/* Returns one fingerprint of both the current and the next ring. A route depends on both, but its
+ * ring_fingerprint covers only the current one, and so misses a member that has started to join.
+ * Send this value with each request of a quorum, and reject a request if the receiver's differs.
+ *
+ * `role` is NULL for the rings of all members, or as for henge_view_route_of_role. The result is 0
+ * for a role that is not in `ring.roles`. Every release computes the same value. [wait-free] */
+HENGE_PUBLIC uint64_t henge_view_rings_fingerprint(const struct henge_view *view, const char *role);
+
 #ifdef __cplusplus
 }
 #endif

@@ -20,11 +20,6 @@ enum {
 };
 
 /* --- Ownership and timestamps --- */
-uint64_t cluster_rings(const struct henge_view *view) {
-    return 3 * henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_CURRENT)) +
-           henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_NEXT));
-}
-
 /* With the cache policy, dead members leave the ring, so its size shows whether most of MEMBERS are
  * within reach. With the storage policy, a minority's ring never shrinks, and only henge can tell.
  * The size still matters then: processes that start on their own, without a data_dir, must not take
@@ -42,7 +37,7 @@ struct place cluster_find(struct cluster *cluster, uint64_t hash) {
     struct henge_member self;
     struct place place = {.state = HENGE_RING_JOINING};
     henge_reader_begin(cluster->reader, &view);
-    place.rings = cluster_rings(view);
+    place.rings = henge_view_rings_fingerprint(view, NULL);
     place.members_count = henge_ring_members_count(henge_view_ring(view, HENGE_RING_CURRENT));
     place.has_majority = has_majority(cluster, place.members_count);
     if (henge_members_by_slot(view, cluster->self, &self) == HENGE_OK) {

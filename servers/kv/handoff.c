@@ -88,7 +88,7 @@ void handoff_answer(struct cluster *cluster, uint32_t slot, const struct request
     struct answer answer = {.status = REJECTED};
     buffer_append(reply, &answer, sizeof(answer));
     henge_reader_begin(cluster->reader, &view);
-    if (cluster->transfers != NULL && request->rings == cluster_rings(view) &&
+    if (cluster->transfers != NULL && request->rings == henge_view_rings_fingerprint(view, NULL) &&
         slot != HENGE_NO_SLOT && size == sizeof(*request) + sizeof(*range) &&
         range->until <= STORE_BUCKETS) {
         answer.next = digest_of(cluster, view, slot, range) == range->digest
@@ -204,8 +204,8 @@ void handoff_continue(struct cluster *cluster) {
         return;
     }
     henge_reader_begin(cluster->reader, &view);
-    if (cluster_rings(view) != handoff->rings) {
-        begin(cluster, cluster_rings(view));
+    if (henge_view_rings_fingerprint(view, NULL) != handoff->rings) {
+        begin(cluster, henge_view_rings_fingerprint(view, NULL));
     }
     find_peer(handoff, view);
     const uint64_t until = handoff->from + step;

@@ -248,7 +248,7 @@ struct cluster;
 
 /* The request header. */
 struct request {
-    /* The sender's cluster_rings. While members join or drain, there is both a current and a next
+    /* The sender's fingerprint. While members join or drain, there is both a current and a next
      * ring. A member whose rings differ from the sender's rejects the request, and the sender
      * retries, so all participants agree on the owners. */
     uint64_t rings;
@@ -375,7 +375,6 @@ bool cluster_may_drain(struct cluster *cluster);
 bool cluster_stays_in_ring(struct cluster *cluster);
 /* Leaves gossip mode if there is a topology. Call it before any work of gossip mode. */
 void cluster_follow_mode(struct cluster *cluster);
-uint64_t cluster_rings(const struct henge_view *view); /* a fingerprint of both rings */
 struct place cluster_find(struct cluster *cluster, uint64_t hash);
 /* Returns whether the member owns the hash in the current or the next ring. */
 bool cluster_is_owner(const struct henge_view *view, uint64_t hash, size_t copies, uint32_t slot);

@@ -1,12 +1,14 @@
 /* The next ring of a live cluster: a member that joins and one that drains, seen by a third. */
 #include "tests/support/nodes.h"
 #include <criterion/criterion.h>
+#include <henge/routing.h>
 #include <stdio.h>
 #include <string.h>
 
 struct seen {
     uint64_t current;
     uint64_t next;
+    uint64_t both;
     bool are_one;
     size_t owners; /* in the current ring */
 };
@@ -18,6 +20,7 @@ static struct seen look(struct henge_reader *reader) {
     const struct henge_ring *next = henge_view_ring(view, HENGE_RING_NEXT);
     const struct seen seen = {.current = henge_ring_fingerprint(current),
                               .next = henge_ring_fingerprint(next),
+                              .both = henge_view_rings_fingerprint(view, NULL),
                               .are_one = current == next,
                               .owners = henge_ring_members_count(current)};
     henge_reader_end(reader);
@@ -98,6 +101,9 @@ Test(next_ring, the_next_ring_of_a_role_has_only_its_members, .timeout = 120) {
     cr_assert_eq(henge_ring_members_count(cache), 1);
     cr_assert_eq(cache, henge_view_ring_of_role(view, "cache", HENGE_RING_NEXT));
     cr_assert_null(henge_view_ring_of_role(view, "other", HENGE_RING_CURRENT));
+    cr_assert_eq(henge_view_rings_fingerprint(view, "store"),
+                 3 * henge_ring_fingerprint(store) + henge_ring_fingerprint(next));
+    cr_assert_eq(henge_view_rings_fingerprint(view, "other"), 0);
     struct henge_route route;
     uint32_t pending = 0;
     for (uint64_t hash = 0; hash < 1000; hash++) {
@@ -129,6 +135,7 @@ Test(next_ring, joining_and_draining_members_are_shown_before_keys_move, .timeou
     cr_assert_eq(henge_node_set_ring_state(b, HENGE_RING_JOINING), HENGE_OK);
     const struct seen joining = wait_for(reader, 1, false);
     cr_assert_eq(joining.next, two.current, "what will be is what was");
+    cr_assert_eq(joining.both, 3 * joining.current + joining.next, "kv has always sent this");
     cr_assert_gt(count_pending(reader, "b"), 300);
 
     cr_assert_eq(henge_node_set_ring_state(b, HENGE_RING_ACTIVE), HENGE_OK);
