@@ -2,6 +2,7 @@
 #include "admin/requests/application.h"
 #include "admin/requests/application_metrics.h"
 #include "admin/requests/node_changes.h"
+#include "admin/requests/transfers_drain.h"
 #include "admin/support/log.h"
 #include "admin/common/clock.h"
 #include "admin/common/health.h"
@@ -153,7 +154,9 @@ json_t *application_command(struct worker_context *context, const json_t *reques
         command = (struct callback){.name = "drain", .function = options->drain};
     }
     if (command.function == NULL) {
-        return unsupported(application, verb);
+        json_t *reply =
+            strcmp(verb, "leave") == 0 ? NULL : transfers_drain_command(context, request);
+        return reply != NULL ? reply : unsupported(application, verb);
     }
     enum henge_status status = callback_check_idle(&application->command, reason);
     if (status == HENGE_OK) {

@@ -60,7 +60,9 @@ struct henge_admin_options {
 
     /* These give `henge leave`, `drain`, `activate` and `reload` their meaning; without its
      * callback, a command is refused. They run one at a time and have 4 seconds, so they should
-     * only begin anything that takes longer. */
+     * only begin anything that takes longer. A node with transfers (henge/transfers.h) needs none
+     * for `drain` and `activate`, which then set its ring state, unless too few owners would
+     * remain. */
     enum henge_status (*leave)(void *context, char *reason_out, size_t reason_bytes);
     enum henge_status (*drain)(void *context, char *reason_out, size_t reason_bytes);
     enum henge_status (*activate)(void *context, char *reason_out, size_t reason_bytes);

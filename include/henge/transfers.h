@@ -34,11 +34,12 @@
  * The application's part:
  *
  * - Accept a write only while this member is an owner or a pending owner of the key, and send it
- *   to all of them (henge_view_route).
+ *   to all of them (henge_view_route). Keep that view, with henge_view_pin if necessary, until the
+ *   write is stored: that is how henge knows when a member has stopped accepting a ring's writes.
  * - For a FETCH, merge the sources' keys into the local ones, so that the newer version wins.
- *   Read until two sources that have the range (henge_transfers_has) have been read; if there are
- *   fewer, read all sources and wait until none is down. A FETCH can be for a range that this
- *   member already has, so compare before copying.
+ *   Read until `sources_needed` sources that have the range (henge_transfers_has) have been read;
+ *   if there are fewer, read all sources and wait until none is down. A FETCH can be for a range
+ *   that this member already has, so compare before copying.
  * - As a source, serve everything that is stored in the range, whether or not it is complete or
  *   still owned.
  * - Answer reads only where henge_transfers_has. Elsewhere a missing key is unknown, not absent.
@@ -46,7 +47,8 @@
  * With ring.await_data = yes, a new member is JOINING until it has its data. To remove a member,
  * make it DRAINING (henge_node_set_ring_state) and wait for DRAINED. A member that dies or leaves
  * without a drain counts as a holder until it returns or is evicted (henge_node_evict). Set a
- * data_dir, so that all this survives a restart. docs/transfers.md has the details.
+ * data_dir, so that all this survives a restart. An engine that writes with quorums should also set
+ * has_quorum_writes. docs/transfers.md has the details.
  *
  * One application thread at a time may use a struct henge_transfers, except where a function says
  * "Any thread". */
@@ -91,6 +93,25 @@ struct henge_transfers_options {
      * member gossips a new value of that pair after every ring change; without it, only the members
      * whose ranges have changed send an update. Set this unless your own code reads the pair. */
     bool omits_arrived;
+    uint8_t padding[6]; /* ignored */
+    /* Every acknowledged write is durable on a majority of the key's owners, in the current and in
+     * the next ring, and members serve only while henge_transfers_sees_majority. It takes effect
+     * once all members have set it, and needs ring.policy = storage and a data_dir:
+     *
+     * - A copy stays complete across a restart or an absence, if a majority of the members confirms
+     *   that this disk has owned the range throughout. FETCH events still follow, as repair.
+     * - A removed member stops being a holder once its ranges have been refilled from a quorum.
+     * - If that member returns, it gets a DELETE for all keys before its first FETCH. Make the
+     *   deletion durable before you report an arrival; a crash until then repeats it. A disk that
+     *   was evicted before the refill, superseded or forgotten is HENGE_TRANSFERS_REFUSED instead.
+     * - henge_transfers_view_is_settled says when tombstones may be dropped. */
+    bool has_quorum_writes;
+    /* The operator vouches for the data on this disk, which was restored from a snapshot or has
+     * been refused. No range is complete, and the owners merge everything that it stores, which
+     * brings back deleted keys whose tombstones have been dropped. Set it for one start only. It
+     * has no effect without has_quorum_writes, or with is_empty. */
+    bool is_restored;
+    uint8_t reserved[6]; /* 0 */
 };
 
 enum henge_transfer_event_type {
@@ -111,6 +132,12 @@ struct henge_transfer_event {
     /* FETCH: the member already owns the range in the current ring, but does not have all of it.
      * Until it arrives, these keys are one replica short. */
     bool is_owned;
+    /* FETCH: how many of the first `sources` have reported a complete copy. A source can lose its
+     * copy at any time, so let it confirm that with henge_transfers_view_has when it is read. */
+    uint8_t sources_complete;
+    /* FETCH: how many complete sources are enough. That is 2, or with has_quorum_writes and more
+     * than four replicas, as many as overlap with every majority. */
+    uint8_t sources_needed;
     uint64_t id;           /* FETCH, CANCELLED */
     uint64_t after, until; /* the hashes in (after, until]; after == until is all of them */
     /* FETCH: the slots of the live members to read from, best first: complete copies before
@@ -122,12 +149,27 @@ struct henge_transfer_event {
     uint16_t sources[HENGE_ROUTE_OWNERS_MAX];
 };
 
+enum henge_transfers_state {
+    /* Only with has_quorum_writes: the member has started or been absent, and a majority has yet
+     * to accept its disk, or its old keys have yet to be deleted. Reject all requests, except that
+     * sources may be read. */
+    HENGE_TRANSFERS_CHECKING = 0,
+    /* Only with has_quorum_writes: the disk may have keys that have since been deleted, and writes
+     * that no other member has. It is neither read nor deleted. Reject all requests and exit. The
+     * log and the condition disk_refused give the reason. The operator then chooses between an
+     * empty disk and is_restored. */
+    HENGE_TRANSFERS_REFUSED,
+    HENGE_TRANSFERS_INCOMPLETE, /* it owns nothing in the current ring, or lacks some of that */
+    HENGE_TRANSFERS_COMPLETE    /* it has all of its ranges in the current ring */
+};
+
 /* Creates the transfers for one store; `options` may be NULL. No range is complete at first, since
  * the store has missed the writes made while it was down. Uses one reader, one subscription and the
  * metadata pair henge.arrived (31 bytes), and a second pair while there is space for it.
  *
  * HENGE_INVALID: an option is out of range. HENGE_FULL: the node has 32 stores, or no capacity for
- * another reader, subscription or metadata pair. HENGE_STOPPED, HENGE_NO_MEMORY.
+ * another reader, subscription or metadata pair. HENGE_CONFLICT: an earlier run was
+ * HENGE_TRANSFERS_REFUSED. HENGE_STOPPED, HENGE_NO_MEMORY.
  * [may block, for disk reads] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_transfers_create(struct henge_node *node, const struct henge_transfers_options *options,
@@ -188,13 +230,31 @@ HENGE_PUBLIC bool henge_transfers_view_has(const struct henge_transfers *transfe
                                            const struct henge_view *view, uint64_t after,
                                            uint64_t until);
 
+/* Returns whether no old version of a key in (after, until] can come back: this member and all
+ * other owners are up and complete, no fetch is in flight, no other disk that may be read again has
+ * data there, and all that has been so for keep_ms. Always false without has_quorum_writes.
+ *
+ * To drop a tombstone, first confirm that every owner stores it durably, and then call this. If it
+ * returns true, all owners may drop it. Call it as you would henge_transfers_view_has. Any thread,
+ * until henge_transfers_destroy. [wait-free] */
+HENGE_PUBLIC bool henge_transfers_view_is_settled(const struct henge_transfers *transfers,
+                                                  const struct henge_view *view, uint64_t after,
+                                                  uint64_t until);
+
+/* Returns the state of this member's store as of the last henge_transfers_poll. Other members that
+ * are down, and fetches of ranges that are already complete, do not affect it. Any thread, until
+ * henge_transfers_destroy. [wait-free] */
+HENGE_PUBLIC enum henge_transfers_state
+henge_transfers_get_state(const struct henge_transfers *transfers);
+
 /* Returns whether more than half of the known owners and holders are ALIVE, as of the last
  * henge_transfers_poll, and this node reaches a majority of the owners in the store's ring (see
  * henge_node_has_majority). A member that is down stays known until it is evicted or has handed off
  * its data, and across restarts if there is a data_dir. A node that knows of no other member is its
  * own majority, but one that is still fetching the member list has none. Use it to refuse requests
  * on the minority side of a partition. It is not a fence: it follows failure detection, and the
- * majority may change its ring first. Any thread, until henge_transfers_destroy. [wait-free] */
+ * majority may change its ring first. With has_quorum_writes on all members, only the owners count,
+ * as for henge_node_has_majority. Any thread, until henge_transfers_destroy. [wait-free] */
 HENGE_PUBLIC bool henge_transfers_sees_majority(const struct henge_transfers *transfers);
 
 /* Returns how many members of the next ring are waited for, and writes the slots of the first

@@ -32,6 +32,14 @@ static void release(struct epoch_entry *entry) {
     memory_release(&memory, set, set_bytes(set->ranges.count), HENGE_MEMORY_CORE);
 }
 
+static enum henge_transfers_state state_of(const struct henge_transfers *transfers) {
+    const struct ranges *owned = &transfers->owns[HENGE_RING_CURRENT];
+    struct range missing;
+    return owned->count == 0 || ranges_find_difference(owned, &transfers->had, 0, &missing)
+               ? HENGE_TRANSFERS_INCOMPLETE
+               : HENGE_TRANSFERS_COMPLETE;
+}
+
 void complete_publish(struct henge_transfers *transfers) {
     const struct ranges *had = &transfers->had;
     const bool is_due =
@@ -62,6 +70,8 @@ void complete_publish(struct henge_transfers *transfers) {
         old->entry.next = transfers->retired;
         transfers->retired = &old->entry;
     }
+    /* Release: pairs with henge_transfers_get_state, whose caller then finds the new set. */
+    atomic_store_explicit(&transfers->state, state_of(transfers), memory_order_release);
     transfers->must_publish = false;
     transfers->had_grew = set == NULL && had->count > 0;
     transfers->published_ns = transfers->now_ns;
@@ -110,4 +120,16 @@ bool henge_transfers_view_has(const struct henge_transfers *transfers,
             henge_ring_fingerprint(ring_of(transfers, view, HENGE_RING_NEXT)) ==
                 set->next_fingerprint) ||
            (is_owner(transfers, view, after + 1) && is_owner(transfers, view, until));
+}
+
+bool henge_transfers_view_is_settled(const struct henge_transfers *transfers,
+                                     const struct henge_view *view, uint64_t after,
+                                     uint64_t until) {
+    (void)transfers, (void)view, (void)after, (void)until;
+    return false; /* any disk may be read again */
+}
+
+enum henge_transfers_state henge_transfers_get_state(const struct henge_transfers *transfers) {
+    /* Acquire: pairs with the store in complete_publish. */
+    return atomic_load_explicit(&transfers->state, memory_order_acquire);
 }

@@ -3,6 +3,7 @@
  *
  * henge_transfers_arrived does not name a source, so an arrival counts only for what the
  * application had to read, given every list of sources that it was shown for the fetch. */
+#include "base/min_max.h"
 #include "services/transfers/transfers_internal.h"
 #include <string.h>
 
@@ -74,7 +75,7 @@ static struct survey survey_of(const struct henge_transfers *transfers,
         const struct store_peer *peer = candidate_peer(transfers, &plan->candidates[0]);
         survey.down = peer == NULL;
         if (peer != NULL) {
-            survey_holder(view, peer, false, 0, &survey);
+            survey_holder(view, peer, false, answer_of(plan, peer), &survey);
         }
         return survey;
     }
@@ -118,14 +119,16 @@ void fetch_describe(struct henge_transfers *transfers, struct fetch *fetch,
     const struct survey survey = survey_of(transfers, view, &fetch->plan);
     henge_reader_end(transfers->reader);
     fetch->had_choice |= survey.sources + survey.down > 1;
-    fetch->was_degraded |=
-        survey.complete < 2 && (survey.down > 0 || survey.sources > survey.listed);
+    fetch->was_degraded |= survey.complete < transfers->sources_needed &&
+                           (survey.down > 0 || survey.sources > survey.listed);
     fetch->is_void |= !is_enough(&fetch->plan, &survey);
     *event = event_of(HENGE_TRANSFER_FETCH, fetch);
     event->is_owned = ranges_overlap(&transfers->owns[HENGE_RING_CURRENT], fetch->plan.range) &&
                       !ranges_have(&transfers->had, fetch->plan.range);
     event->sources_count = survey.listed;
     event->sources_down = survey.down;
+    event->sources_complete = (uint8_t)min_of(survey.complete, survey.listed);
+    event->sources_needed = (uint8_t)transfers->sources_needed;
     memcpy(event->sources, survey.slots, sizeof(event->sources));
 }
 
@@ -173,7 +176,8 @@ void fetches_check_sources(struct henge_transfers *transfers) {
         }
         const struct survey survey = survey_of(transfers, NULL, &fetch->plan);
         const bool is_fill = !fetch->plan.is_handoff;
-        fetch->plan.is_degraded = is_fill && survey.down > 0 && survey.complete < 2;
+        fetch->plan.is_degraded =
+            is_fill && survey.down > 0 && survey.complete < transfers->sources_needed;
         /* Without a complete source, every member must be asked: a newcomer may know of holders. */
         const bool is_outdated = fetch->plan.needs_all && transfers->has_newcomer;
         if (is_outdated || !is_enough(&fetch->plan, &survey) ||

@@ -187,19 +187,20 @@ static void evaluate(struct henge_transfers *transfers, struct inquiry *inquiry)
         return;
     }
     inquiry->plan.needs_all = tally.complete == 0;
-    const bool has_one = tally.blocker != NULL && tally.complete == 1;
+    const bool has_few =
+        tally.blocker != NULL && tally.complete > 0 && tally.complete < transfers->sources_needed;
     inquiry->plan.is_degraded =
-        tally.blocker != NULL && (tally.complete == 0 || (has_one && transfers->replicas > 2));
+        tally.blocker != NULL && (tally.complete == 0 || (has_few && transfers->replicas > 2));
     if (inquiry->plan.is_degraded) {
         transfers->blocker = tally.blocker->id;
         (void)ranges_add(&transfers->stalled, &transfers->memory, inquiry->plan.range);
     }
     const bool is_unknown = tally.complete == 0 && tally.blocker != NULL;
-    const bool is_direct = has_one && transfers->replicas <= 2;
-    /* With fewer than two complete sources, every holder must be read, whether or not the FETCH
+    const bool is_direct = has_few && transfers->replicas <= 2;
+    /* With too few complete sources, every holder must be read, whether or not the FETCH
      * lists it. */
-    const bool omits_sources =
-        tally.complete < 2 && tally.sources > (is_direct ? 1 : HENGE_ROUTE_OWNERS_MAX);
+    const bool omits_sources = tally.complete < transfers->sources_needed &&
+                               tally.sources > (is_direct ? 1 : HENGE_ROUTE_OWNERS_MAX);
     if ((is_unknown && !MUTANT(UNKNOWN_IS_EMPTY)) ||
         (omits_sources && awaits_handoffs(transfers, &inquiry->plan))) {
         inquiry->state = INQUIRY_UNUSED; /* until the next retry */

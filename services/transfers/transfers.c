@@ -149,6 +149,9 @@ enum henge_status henge_transfers_create(struct henge_node *node,
         transfers->env = node_env(node);
         transfers->peers = peer_table_of(&transfers->memory);
         transfers->replicas = options.replicas;
+        transfers->sources_needed =
+            options.has_quorum_writes && options.replicas > 4 ? (options.replicas + 1) / 2 : 2;
+        atomic_init(&transfers->state, HENGE_TRANSFERS_INCOMPLETE);
         transfers->fetches_max = options.fetches_max;
         transfers->omits_arrived = options.omits_arrived;
         transfers->awaits_data = transfers->env->config->ring_await_data != 0;

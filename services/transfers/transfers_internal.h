@@ -1,5 +1,5 @@
 /* services/transfers/transfers_internal.h - the state behind henge/transfers.h. One application
- * thread at a time uses it, except for the two atomic fields. docs/transfers.md explains the
+ * thread at a time uses it, except for the atomic fields. docs/transfers.md explains the
  * protocol.
  *
  * A store (one struct henge_transfers) plays two parts.
@@ -92,6 +92,7 @@ struct henge_transfers {
     struct store_link *link;
     char role[HENGE_LABEL_BYTES]; /* empty: the rings of all members */
     uint32_t replicas, fetches_max;
+    uint32_t sources_needed; /* complete copies that together have every acknowledged write */
     uint64_t settle_ns, keep_ns;
     bool omits_arrived;
     uint64_t now_ns; /* of the last poll */
@@ -164,6 +165,7 @@ struct henge_transfers {
 
     /* complete.c */
     _Atomic(struct complete_set *) complete;
+    _Atomic(enum henge_transfers_state) state;
     struct epoch_entry *retired;
     bool had_grew;     /* which may be published a little later */
     bool must_publish; /* `had` has shrunk, or the rings have changed */

@@ -1,0 +1,80 @@
+/* transfers_drain.c - see transfers_drain.h. */
+#include "admin/requests/transfers_drain.h"
+#include "admin/common/json_tools.h"
+#include "admin/control/protocol.h"
+#include "admin/requests/node_changes.h"
+
+#include <henge/henge.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* The fields of a store's marker, as core/node/stores/store_marker.h documents them. */
+enum { STORES_MAX = 32, FIELD_ROLE = 0, FIELD_REPLICAS = 5 };
+
+struct drain_check {
+    bool has_transfers;
+    size_t remaining, replicas; /* of a store that would lack owners; both 0 if there is none */
+};
+
+static unsigned long marker_field(const char *marker, int index) {
+    unsigned long value = 0;
+    for (char *end; index >= 0; index--, marker = end) {
+        value = strtoul(marker, &end, 16);
+    }
+    return value;
+}
+
+static struct drain_check check_drain(const struct henge_view *view) {
+    struct drain_check check = {.has_transfers = false};
+    struct henge_member self;
+    if (henge_view_epoch(view) != 0 ||
+        henge_members_by_slot(view, henge_view_self(view), &self) != HENGE_OK) {
+        return check;
+    }
+    check.has_transfers = henge_member_metadata_get(&self, "henge.arrived") != NULL;
+    for (int i = 0; i < STORES_MAX; i++) {
+        char key[32];
+        (void)snprintf(key, sizeof(key), "henge.store.%02d", i);
+        const char *marker = henge_member_metadata_get(&self, key);
+        if (marker == NULL) {
+            continue;
+        }
+        const struct henge_ring *next =
+            marker_field(marker, FIELD_ROLE) == 0
+                ? henge_view_ring(view, HENGE_RING_NEXT)
+                : henge_view_ring_of_role(view, self.role, HENGE_RING_NEXT);
+        const size_t replicas = marker_field(marker, FIELD_REPLICAS);
+        if (next != NULL && henge_ring_name(next, self.slot) != NULL &&
+            self.ring_state != HENGE_RING_JOINING && henge_ring_members_count(next) <= replicas) {
+            check.remaining = henge_ring_members_count(next) - 1;
+            check.replicas = replicas;
+        }
+    }
+    return check;
+}
+
+json_t *transfers_drain_command(struct worker_context *context, const json_t *request) {
+    struct henge_reader *reader;
+    const struct henge_view *view;
+    const enum henge_status status = henge_reader_create(context->node, "drain", &reader);
+    if (status != HENGE_OK) {
+        return control_error(henge_status_text(status), "cannot read the ring; try again");
+    }
+    henge_reader_begin(reader, &view);
+    const struct drain_check check = check_drain(view);
+    henge_reader_end(reader);
+    henge_reader_destroy(reader);
+    if (!check.has_transfers) {
+        return NULL;
+    }
+    if (strcmp(json_text(request, "verb", ""), "drain") != 0) {
+        return change_activate(context, request);
+    }
+    if (check.replicas > 0) {
+        return control_error(henge_status_text(HENGE_REFUSED),
+                             "drain: each key needs %zu owners, but only %zu would remain; add a "
+                             "member first",
+                             check.replicas, check.remaining);
+    }
+    return change_drain(context, request);
+}
