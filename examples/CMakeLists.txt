@@ -22,13 +22,20 @@ if(TARGET henge_static)
     if(HENGE_PROGRAMS AND TARGET PkgConfig::LMDB) # tested by tests/integration/replica_example.py
         add_executable(example_replica replica.c)
         target_link_libraries(example_replica PRIVATE henge_admin_shared PkgConfig::LMDB)
+
+        add_executable(example_quorum # tested by tests/integration/quorum
+            quorum/admin.c quorum/disk.c quorum/http.c quorum/main.c quorum/mover.c quorum/quorum.c
+            quorum/record.c quorum/repair.c quorum/replica.c quorum/rpc.c)
+        target_link_libraries(example_quorum PRIVATE henge_admin_shared PkgConfig::LMDB Threads::Threads)
     endif()
 endif()
 
-# The guides start from these single-file examples.
+# The guides start from these examples.
 if(HENGE_INSTALL)
     install(FILES cluster.c embed.c embed.cpp loop.c network.c ping.c plan.c replica.c replica.cpp
         prefork.c sessions.c simulate.c watch.c workers.c
         DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development)
+    install(DIRECTORY quorum DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development
+        FILES_MATCHING PATTERN "*.[ch]" PATTERN README.md)
     install(PROGRAMS check-redis DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development)
 endif()

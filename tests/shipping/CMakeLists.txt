@@ -10,7 +10,7 @@ if(NOT TARGET henge_kv OR NOT TARGET henge_rocks OR NOT TARGET henge_http)
     return()
 endif()
 henge_integration_test(containers TIER ci SCRIPT containers.py ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
-add_dependencies(integration_tests example_kv example_rocks henge_http)
+add_dependencies(integration_tests example_kv example_quorum example_rocks henge_http)
 henge_check_test(check_inventory TIER ci SCRIPT inventory.py
     ARGUMENTS ${PROJECT_BINARY_DIR} ${HENGE_TEST_PREFIX})
 henge_check_test(packages TIER ci SCRIPT packages.py ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)

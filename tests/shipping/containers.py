@@ -23,6 +23,7 @@ from manifests import compose_up, kubernetes_apply, kubernetes_pods  # noqa: E40
 from project import Container, Project  # noqa: E402
 
 DAEMON, DEPLOY = ROOT / "packaging/container", ROOT / "examples/kv/deploy"
+QUORUM = ROOT / "examples/quorum"
 DATA = {"/var/lib/kv": "data"}
 
 
@@ -31,6 +32,7 @@ def replay(build):
     engine.build("henge", (DAEMON / "Dockerfile").read_text())
     engine.build("kv", (DEPLOY / "Dockerfile").read_text())
     engine.build("rocks", (DEPLOY / "Dockerfile").read_text(), ENGINE="rocks")
+    engine.build("quorum-store", (QUORUM / "Dockerfile").read_text())
     compose = yaml.safe_load((DAEMON / "compose-etcd.yaml").read_text())
     engine.build("etcd", compose["x-etcd"]["build"]["dockerfile_inline"])
     return engine
@@ -171,6 +173,19 @@ def kubernetes_sidecar(project, path):
     pod.await_handler(probe)
 
 
+def kubernetes_quorum(project, path):
+    """A pod serves keys, and is unready without a majority."""
+    create_key(project, "store")
+    pods = kubernetes_apply(project, path)
+    check_cluster(path, pods, "store-", 5)
+    first = pods["store-0"]
+    until(lambda: (reply := get(first.host, 8000, "/key")) != (404, "no such key\n") and reply)
+    for name in ("store-1", "store-2"):
+        pods[name].close()
+    probe = first.spec["readinessProbe"]["httpGet"]
+    until(lambda: get(first.host, probe["port"], probe["path"])[0] != 503 and "still ready")
+
+
 def zone_of(pod):
     pod.await_success("henge", "info")
     return json.loads(pod.execute("henge", "info", "--json").stdout)["zone"]
@@ -216,6 +231,7 @@ SCENARIOS = [
     (kubernetes_lost_zone, DAEMON / "kubernetes-storage.yaml", "henge"),
     (kubernetes, DAEMON / "kubernetes-managed.yaml", "henge", 5),
     (kubernetes, DEPLOY / "kubernetes.yaml", "kv", 6),
+    (kubernetes_quorum, QUORUM / "kubernetes.yaml"),
 ]
 
 

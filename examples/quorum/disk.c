@@ -1,0 +1,184 @@
+/* disk.c - see disk.h.
+ *
+ * An LMDB key is the big-endian hash followed by the key, so the records of a range of the ring are
+ * adjacent. An LMDB value is the encoded record. */
+#include "disk.h"
+
+#include <endian.h>
+#include <err.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { PAGE_BYTES = 256 * 1024 };
+
+/* The database can grow to this size. LMDB reserves only address space for it. */
+#define MAP_BYTES ((size_t)64 << 30)
+
+struct table_key {
+    uint64_t hash;
+    char key[KEY_BYTES_MAX];
+};
+
+static void check(int error) {
+    if (error != MDB_SUCCESS) {
+        errx(EXIT_FAILURE, "cannot use the database: %s", mdb_strerror(error));
+    }
+}
+
+/* Like `check`, for a lookup that may find nothing. */
+static bool is_found(int error) {
+    check(error == MDB_NOTFOUND ? MDB_SUCCESS : error);
+    return error != MDB_NOTFOUND;
+}
+
+/* --- Transactions --- */
+
+static MDB_txn *begin(const struct disk *disk, unsigned flags) {
+    MDB_txn *txn;
+    check(mdb_txn_begin(disk->env, NULL, flags, &txn));
+    return txn;
+}
+
+MDB_txn *disk_begin(const struct disk *disk) {
+    return begin(disk, 0);
+}
+
+void disk_commit(MDB_txn *txn) {
+    check(mdb_txn_commit(txn));
+}
+
+void disk_open(struct disk *disk, const char *directory) {
+    check(mdb_env_create(&disk->env));
+    check(mdb_env_set_mapsize(disk->env, MAP_BYTES));
+    check(mdb_env_open(disk->env, directory, MDB_NOTLS, 0600));
+    check(mdb_env_sync(disk->env, true)); /* a killed process may not have synced its last commit */
+    MDB_txn *txn = disk_begin(disk);
+    check(mdb_dbi_open(txn, NULL, 0, &disk->table));
+    disk_commit(txn);
+}
+
+void disk_close(struct disk *disk) {
+    mdb_env_close(disk->env);
+}
+
+size_t disk_count(const struct disk *disk) {
+    MDB_stat stat;
+    check(mdb_env_stat(disk->env, &stat));
+    return stat.ms_entries;
+}
+
+/* --- Single records --- */
+
+/* The result points into `space`. */
+static MDB_val key_of(const struct record *record, struct table_key *space) {
+    space->hash = htobe64(record_hash(record));
+    memcpy(space->key, record->key.bytes, record->key.size);
+    return (MDB_val){.mv_size = sizeof(space->hash) + record->key.size, .mv_data = space};
+}
+
+/* Returns the key's encoded record, which is empty if there is none. */
+static struct slice find(const struct disk *disk, MDB_txn *txn, MDB_val key) {
+    MDB_val value;
+    return is_found(mdb_get(txn, disk->table, &key, &value))
+               ? (struct slice){value.mv_data, value.mv_size}
+               : (struct slice){0};
+}
+
+static struct version version_of(struct slice encoded) {
+    struct record record;
+    return record_take(&encoded, &record) ? record.version : (struct version){0};
+}
+
+void disk_get(const struct disk *disk, const struct record *wanted, struct buffer *out) {
+    struct table_key space;
+    MDB_txn *txn = begin(disk, MDB_RDONLY);
+    buffer_append(out, find(disk, txn, key_of(wanted, &space)));
+    mdb_txn_abort(txn);
+}
+
+size_t disk_merge(const struct disk *disk, struct slice records) {
+    struct table_key space;
+    struct record record;
+    size_t stored = 0;
+    MDB_txn *txn = disk_begin(disk);
+    for (const char *start = records.bytes; record_take(&records, &record); start = records.bytes) {
+        MDB_val key = key_of(&record, &space);
+        MDB_val value = {.mv_size = (size_t)(records.bytes - start), .mv_data = (void *)start};
+        if (version_is_newer(record.version, version_of(find(disk, txn, key)))) {
+            check(mdb_put(txn, disk->table, &key, &value, 0));
+            stored++;
+        }
+    }
+    disk_commit(txn);
+    return stored;
+}
+
+void disk_erase(const struct disk *disk, struct slice records) {
+    struct table_key space;
+    struct record record;
+    MDB_txn *txn = disk_begin(disk);
+    while (record_take(&records, &record)) {
+        MDB_val key = key_of(&record, &space);
+        const struct slice stored = find(disk, txn, key);
+        if (stored.size > 0 && !version_is_newer(version_of(stored), record.version)) {
+            check(mdb_del(txn, disk->table, &key, NULL));
+        }
+    }
+    disk_commit(txn);
+}
+
+/* --- Spans --- */
+
+/* Visits the records of a span up to the end of the hash space. */
+struct scan {
+    MDB_cursor *cursor;
+    struct span span;
+    bool has_started;
+    uint64_t hash; /* of the current record */
+    MDB_val value;
+};
+
+static struct scan scan_open(const struct disk *disk, MDB_txn *txn, struct span span) {
+    struct scan scan = {.span = {span.first, span.first <= span.last ? span.last : UINT64_MAX}};
+    check(mdb_cursor_open(txn, disk->table, &scan.cursor));
+    return scan;
+}
+
+static bool scan_next(struct scan *scan) {
+    uint64_t hash = htobe64(scan->span.first);
+    MDB_val key = {.mv_size = sizeof(hash), .mv_data = &hash};
+    const MDB_cursor_op step = scan->has_started ? MDB_NEXT : MDB_SET_RANGE;
+    scan->has_started = true;
+    if (!is_found(mdb_cursor_get(scan->cursor, &key, &scan->value, step))) {
+        return false;
+    }
+    memcpy(&hash, key.mv_data, sizeof(hash));
+    scan->hash = be64toh(hash);
+    return scan->hash <= scan->span.last;
+}
+
+uint64_t disk_read_page(const struct disk *disk, struct span span, struct buffer *page) {
+    MDB_txn *txn = begin(disk, MDB_RDONLY);
+    struct scan scan = scan_open(disk, txn, span);
+    page->size = 0;
+    while (scan_next(&scan)) {
+        buffer_append(page, (struct slice){scan.value.mv_data, scan.value.mv_size});
+        if (page->size >= PAGE_BYTES) {
+            scan.span.last = scan.hash; /* still include any other keys with this hash */
+        }
+    }
+    mdb_cursor_close(scan.cursor);
+    mdb_txn_abort(txn);
+    return scan.span.last;
+}
+
+void disk_erase_span(const struct disk *disk, MDB_txn *txn, struct span span) {
+    for (bool has_more = true; has_more; span.first = 0) {
+        struct scan scan = scan_open(disk, txn, span);
+        while (scan_next(&scan)) {
+            check(mdb_cursor_del(scan.cursor, 0));
+        }
+        mdb_cursor_close(scan.cursor);
+        has_more = scan.span.last != span.last;
+    }
+}

@@ -1,0 +1,48 @@
+/* disk.h - this member's records, in LMDB. It knows nothing about the cluster.
+ *
+ * Any thread may call these functions. A change is durable when its call returns, and readers never
+ * see it earlier. Any storage error exits the process, which the other members handle as a crash.
+ */
+#ifndef EXAMPLES_QUORUM_DISK_H
+#define EXAMPLES_QUORUM_DISK_H
+
+#include "record.h"
+
+#include <lmdb.h>
+
+struct disk {
+    MDB_env *env;
+    MDB_dbi table;
+};
+
+/* The hashes from `first` to `last`, inclusive. It wraps around zero if first > last. */
+struct span {
+    uint64_t first, last;
+};
+
+void disk_open(struct disk *disk, const char *directory);
+void disk_close(struct disk *disk);
+
+/* Returns the number of records, including tombstones. */
+size_t disk_count(const struct disk *disk);
+
+/* Appends the record that has the key of `wanted`, if there is one. */
+void disk_get(const struct disk *disk, const struct record *wanted, struct buffer *out);
+
+/* Replaces the contents of `page` with the first records of the span, in hash order, and returns
+ * the last hash that the page covers. Equal records result in equal pages on all members. */
+uint64_t disk_read_page(const struct disk *disk, struct span span, struct buffer *page);
+
+/* Stores each of the records unless its key has the same or a newer version, so it is harmless if
+ * they arrive twice or out of order. Returns how many it has stored. */
+size_t disk_merge(const struct disk *disk, struct slice records);
+
+/* Erases each of the records unless its key has been written since. */
+void disk_erase(const struct disk *disk, struct slice records);
+
+/* A transaction that keeps all other writers waiting until it is committed. */
+MDB_txn *disk_begin(const struct disk *disk);
+void disk_erase_span(const struct disk *disk, MDB_txn *txn, struct span span);
+void disk_commit(MDB_txn *txn);
+
+#endif

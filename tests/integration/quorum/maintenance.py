@@ -1,0 +1,213 @@
+#!/usr/bin/env python3
+"""Five processes of examples/quorum go through maintenance and faults under load. No read may miss
+an acknowledged write or return a deleted key, and in the end each key has exactly three copies.
+
+Usage: maintenance.py EXAMPLE [--long]
+
+--long has more keys, the default probe period, and two rounds with a rollout onto empty disks."""
+import itertools
+import json
+import os
+import re
+import shutil
+import signal
+import socket
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness.daemons import henge  # noqa: E402
+from harness.namespaces import enter_bridged_network, heal, partition  # noqa: E402
+from harness.process import Process, henge_variables, logs_on_failure  # noqa: E402
+from harness.waiting import until  # noqa: E402
+from harness.web import get  # noqa: E402
+from clients import PORT, Client, Clients, request  # noqa: E402
+
+EXAMPLE, IS_LONG = os.path.abspath(sys.argv[1]), "--long" in sys.argv
+ADMIN_PORT = 7980
+SETTINGS = {"JOIN": "10.0.0.1:7946,10.0.0.2:7946,10.0.0.3:7946", "INSECURE": "yes",
+            "PRESET": "lan" if IS_LONG else "local", "VNODES": None if IS_LONG else 16,
+            "SUSPICION_TOLERANCE_MS": 5000 if IS_LONG else 2000}
+REMOVAL_DELAY_MS = 30000 if IS_LONG else 8000
+
+
+class Member(Process):
+    numbers = itertools.count(1)
+
+    def __init__(self):
+        number = next(self.numbers)
+        super().__init__(f"n{number}", f"n{number}.log", f"10.0.0.{number}")
+
+    def start(self):
+        settings = SETTINGS | {
+            "NAME": self.name, "BIND": f"{self.host}:7946", "DATA_DIR": self.name,
+            "CONTROL": f"{self.name}.sock", "HTTP": f"{self.host}:{ADMIN_PORT}",
+            "RING_REMOVAL_DELAY_MS": REMOVAL_DELAY_MS}
+        self.launch([EXAMPLE, f"{self.host}:{PORT}"],
+                    env=os.environ | henge_variables(settings) | {"STORE_REPAIR_INTERVAL_S": "3"})
+
+    def henge(self, *words):
+        return henge("-s", f"{self.name}.sock", *words)
+
+    def is_ready(self):
+        self.check()
+        return get(self.host, ADMIN_PORT, "/readyz")[0] == 200
+
+    def await_ready(self):
+        until(lambda: not self.is_ready() and f"{self.name} is not ready")
+
+    def owners(self):
+        ring = json.loads(self.henge("ring", "--json").stdout)
+        return {member["name"] for member in ring["members"]}
+
+    def records(self):
+        metrics = get(self.host, ADMIN_PORT, "/metrics")[1]
+        return int(re.search(r"(?m)^store_records\S* (\d+)", metrics)[1])
+
+
+def settle(members):
+    for member in members:
+        member.await_ready()
+    until(lambda: (done := members[0].henge("wait", "--alive", len(members), "--stable",
+                                            "--ring-ready", "--timeout", 10)).returncode
+          and done.stdout + done.stderr)
+
+
+def kill_one_and_restart_another(members, clients):
+    """A copy stays complete across a restart, so the keys that the two share can be read."""
+    members[2].kill()
+    members[3].kill()
+    members[3].start()
+    members[3].await_ready()
+    until(lambda: any(request(members[3].host, "GET", f"probe-{i}")[0] != 404 for i in range(50))
+          and "some keys cannot be read")
+    members[2].start()
+
+
+def replace_disk(members, clients):
+    members[1].kill()
+    shutil.rmtree(members[1].name)
+    members[1].start()
+
+
+def add_member(members, clients):
+    """The other members stay ready while the ring changes."""
+    added = Member()
+    added.start()
+
+    def problem():
+        assert all(member.is_ready() for member in members)
+        return not added.is_ready() and f"{added.name} is not ready"
+
+    until(problem)
+    assert added.records() > 0
+    members.append(added)
+
+
+def drain_member(members, clients):
+    drained = members[-1]
+    done = drained.henge("drain")
+    assert done.returncode == 0, done.stderr
+    drained.await_exit()
+    members.remove(drained)
+
+
+def roll_out(members, clients, keeps_disks=True):
+    """Relies on readiness alone, as Kubernetes does."""
+    for member in members:
+        member.stop(signal.SIGTERM)
+        if not keeps_disks:
+            shutil.rmtree(member.name)
+        member.start()
+        member.await_ready()
+
+
+def roll_out_onto_empty_disks(members, clients):
+    roll_out(members, clients, keeps_disks=False)
+
+
+def partition_beyond_removal(members, clients):
+    """The member returns with keys that have been deleted, and whose tombstones are gone."""
+    *majority, isolated = members
+    keys = [f"deleted-{i}" for i in range(30)]
+
+    def write_all(method):
+        for key in keys:
+            until(lambda: request(majority[0].host, method, key, b"old")[0] != 200 and key)
+
+    write_all("PUT")
+    partition([isolated.name])
+    until(lambda: isolated.is_ready() and "the minority is ready")
+    assert request(isolated.host, "PUT", keys[0], b"new")[0] == 503
+    write_all("DELETE")
+    until(lambda: isolated.name in majority[0].owners() and f"{isolated.name} is not removed")
+    with clients.paused():
+        await_three_copies(majority, clients)
+    heal()
+    settle(members)
+    assert {request(isolated.host, "GET", key)[0] for key in keys} <= {404, 503}
+    for key in keys:
+        until(lambda: request(isolated.host, "GET", key)[0] != 404 and f"{key} has come back")
+
+
+def restart_all(members, clients):
+    for member in members:
+        member.signal(signal.SIGKILL)
+    for member in members:
+        member.await_exit(-signal.SIGKILL)
+    for member in members:
+        member.start()
+
+
+def await_three_copies(members, clients):
+    """So missed writes have been repaired, and tombstones and former ranges have been erased."""
+    wanted = 3 * clients.existing_keys()
+    until(lambda: (found := sum(member.records() for member in members)) != wanted
+          and f"{found} records instead of {wanted}", interval_s=0.5)
+
+
+def check_bad_requests(host):
+    def status_of(text):
+        with socket.create_connection((host, PORT)) as client:
+            client.sendall(text)
+            client.shutdown(socket.SHUT_WR)
+            return int(client.makefile("rb").readline().split()[1])
+
+    key, value = "k" * 255, bytes(range(256)) * 256
+    until(lambda: request(host, "PUT", key, value)[0] != 200 and "cannot write the largest record")
+    put = f"PUT /{key} HTTP/1.1\r\n".encode()
+    for text in (b"\r\n", b"GET /\r\n\r\n", b"GET / HTTP/1.1\r\n\r\n", put, b"\0" * 100 + b"\n",
+                 f"GET /{key}k HTTP/1.1\r\n\r\n".encode(), put + b"Content-Length: 65537\r\n\r\n",
+                 put + b"Content-Length: -1\r\n\r\n", put + b"Content-Length: 1x\r\n\r\na",
+                 put + b"Content-Length: 5\r\n\r\nabc", put + b"\r\n",
+                 put + b"Transfer-Encoding: chunked\r\n\r\n"):
+        assert status_of(text) == 400, text
+    assert status_of(b"POST /key HTTP/1.1\r\n\r\n") == 501
+    until(lambda: request(host, "GET", key) != (200, value) and "the largest record has changed")
+    until(lambda: request(host, "DELETE", key)[0] != 200 and "cannot delete it")
+
+
+def main():
+    members = [Member() for _ in range(5)]
+    clients = Clients(8000 if IS_LONG else 400, lambda: [member.host for member in members])
+    steps = [kill_one_and_restart_another, replace_disk, add_member, drain_member, roll_out,
+             partition_beyond_removal, restart_all]
+    for member in members:
+        member.start()
+    settle(members)
+    check_bad_requests(members[0].host)
+    clients.each(Client.fill)
+    for step in 2 * [*steps, roll_out_onto_empty_disks] if IS_LONG else steps:
+        with clients.load(step.__name__):
+            step(members, clients)
+            settle(members)
+    await_three_copies(members, clients)
+    for member in members:
+        member.signal(signal.SIGTERM)
+    for member in members:
+        member.await_exit()
+
+
+enter_bridged_network()
+with logs_on_failure():
+    main()
