@@ -90,6 +90,11 @@ enum mutant {
     MUTANT_UNKNOWN_IS_EMPTY,
     MUTANT_RESTART_FORGETS,
     MUTANT_REFETCHES_EVERYTHING,
+    /* One for each rule of has_quorum_writes; tests/unit/transfers/test_quorum_writes.c. */
+    MUTANT_CLAIM_UNCHECKED,
+    MUTANT_RETIRED_BEFORE_REFILL,
+    MUTANT_RETIRED_DISK_READMITTED,
+    MUTANT_SETTLED_IGNORES_HOLDERS,
     /* The coordinator of a managed topology (services/topology/coordinator). */
     MUTANT_RESTART_KEEPS_TOKEN,
     MUTANT_EMPTY_DISK_UNRECORDED,

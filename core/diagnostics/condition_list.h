@@ -31,6 +31,8 @@
     NODE(NO_MAJORITY, no_majority, CRITICAL, UNSTABLE, MISROUTES, .hold_ms = ROUTINE_MS, \
          .is_certain = is_majority_dead) \
     NODE(ISOLATED, isolated, CRITICAL, UNREADY, UNSTABLE, MISROUTES) \
+    SERVICE(DISK_REFUSED, disk_refused, CRITICAL, BY_TRANSFERS, UNREADY, UNSTABLE) \
+    SERVICE(HOLDERS_MISSING, holders_missing, CRITICAL, BY_TRANSFERS, .hold_ms = ROUTINE_MS) \
     NODE(MEMBER_TABLE_FULL, member_table_full, CRITICAL, MISROUTES) \
     NODE(RING_TOO_LARGE, ring_too_large, CRITICAL, UNSTABLE, MISROUTES) \
     NODE(ZONE_DOWN, zone_down, CRITICAL) \

@@ -336,13 +336,21 @@ static void await_data(const struct henge_node *node) {
     membership_await_data(membership, awaits_data && is_joining);
 }
 
-/* The condition handoff_stalled describes one of the stalled stores. */
-static bool report_stall(struct henge_node *node) {
-    const struct store_link *link = node->store_links;
-    while (link != NULL && link->stall.cause[0] == '\0') {
-        link = link->next;
+/* Each condition describes one of the stores for which it holds. */
+static bool report_conditions(struct henge_node *node) {
+    static const enum condition_id ids[STORE_CONDITIONS] = {
+        [STORE_HANDOFF_STALLED] = CONDITION_HANDOFF_STALLED,
+        [STORE_HOLDERS_MISSING] = CONDITION_HOLDERS_MISSING,
+        [STORE_DISK_REFUSED] = CONDITION_DISK_REFUSED};
+    bool has_memory = true;
+    for (size_t i = 0; i < STORE_CONDITIONS; i++) {
+        const struct store_link *link = node->store_links;
+        while (link != NULL && link->conditions[i].cause[0] == '\0') {
+            link = link->next;
+        }
+        has_memory &= condition_post(node, ids[i], link != NULL ? &link->conditions[i] : NULL);
     }
-    return condition_post(node, CONDITION_HANDOFF_STALLED, link != NULL ? &link->stall : NULL);
+    return has_memory;
 }
 
 /* For the condition data_incomplete. */
@@ -521,7 +529,7 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
             (void)announce(node, call->link, "", now_ns); /* at worst a stale marker stays behind */
         }
         detach(node, call->link);
-        report_stall(node);
+        report_conditions(node);
         report_progress(node);
         report_zone_risk(node);
         if (node->store_links != NULL) {
@@ -542,9 +550,9 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         call->link->awaits_data = call->awaits_data;
         await_data(node);
         break;
-    case STORE_STALLED:
-        call->link->stall = *call->stall;
-        status = report_stall(node) ? HENGE_OK : HENGE_NO_MEMORY;
+    case STORE_CONDITION:
+        call->link->conditions[call->condition] = *call->texts;
+        status = report_conditions(node) ? HENGE_OK : HENGE_NO_MEMORY;
         break;
     case STORE_PROGRESS:
         call->link->percent = call->percent;

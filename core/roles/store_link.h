@@ -66,6 +66,13 @@ struct store_unlisted {
     char markers[STORE_LINKS_MAX][STORE_MARKER_BYTES];
 };
 
+enum store_condition {
+    STORE_HANDOFF_STALLED = 0,
+    STORE_HOLDERS_MISSING,
+    STORE_DISK_REFUSED,
+    STORE_CONDITIONS
+};
+
 struct store_link {
     /* Set by STORE_ATTACH. */
     uint32_t instance; /* never repeats on this node */
@@ -97,8 +104,8 @@ struct store_link {
     bool awaits_data;
     bool has_majority, has_role_majority; /* the node's, when the store was last woken for them */
     double zone_risk;                     /* ring_zone_risk of the last current ring */
-    struct henge_condition_state stall;   /* see STORE_STALLED */
-    uint8_t percent;                      /* see STORE_PROGRESS */
+    struct henge_condition_state conditions[STORE_CONDITIONS];
+    uint8_t percent; /* see STORE_PROGRESS */
     char blocker[HENGE_NAME_BYTES];
 };
 
@@ -109,7 +116,7 @@ enum store_operation {
     STORE_GIVE,
     STORE_ANNOUNCE,
     STORE_AWAIT_DATA,
-    STORE_STALLED,
+    STORE_CONDITION,
     STORE_PROGRESS
 };
 
@@ -145,8 +152,9 @@ struct store_call {
 
     bool awaits_data; /* AWAIT_DATA */
 
-    /* STALLED: the texts of handoff_stalled, which are empty if it does not hold. */
-    const struct henge_condition_state *stall;
+    /* CONDITION: the texts are empty if it does not hold. */
+    enum store_condition condition;
+    const struct henge_condition_state *texts;
 
     /* PROGRESS: as in struct marker, but exact, and with the blocker's name or "". */
     uint8_t percent;

@@ -1,6 +1,7 @@
 # Tells an application which ranges to fetch and which it may delete.
 henge_room(transfers
     SOURCES
-        complete.c debts.c exchange.c fetches.c inquiries.c marker.c owners.c ownership.c peer_table.c
-        progress.c ranges.c report.c roster.c shortfall.c state_file.c store_wire.c transfers.c
+        admission.c complete.c debts.c exchange.c fetches.c inquiries.c marker.c outgoing.c owners.c
+        ownership.c peer_table.c progress.c ranges.c report.c retirement.c roster.c settled.c
+        shortfall.c state_file.c store_wire.c transfers.c witness.c
     LINK runtime node base)

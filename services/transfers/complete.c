@@ -16,7 +16,7 @@ struct complete_set {
     struct henge_allocator allocator;
     uint32_t absences;                       /* of the view for which it is valid */
     uint64_t ring_version, next_fingerprint; /* likewise */
-    struct ranges ranges;
+    struct ranges ranges, settled;
     struct range all[];
 };
 
@@ -29,19 +29,24 @@ static void release(struct epoch_entry *entry) {
     struct complete_set *set = (struct complete_set *)entry;
     struct memory memory;
     memory_init(&memory, &set->allocator);
-    memory_release(&memory, set, set_bytes(set->ranges.count), HENGE_MEMORY_CORE);
+    memory_release(&memory, set, set_bytes(set->ranges.count + set->settled.count),
+                   HENGE_MEMORY_CORE);
 }
 
 static enum henge_transfers_state state_of(const struct henge_transfers *transfers) {
     const struct ranges *owned = &transfers->owns[HENGE_RING_CURRENT];
     struct range missing;
+    if (!disk_is_admitted(transfers)) {
+        return transfers->disk.standing == STANDING_REFUSED ? HENGE_TRANSFERS_REFUSED
+                                                            : HENGE_TRANSFERS_CHECKING;
+    }
     return owned->count == 0 || ranges_find_difference(owned, &transfers->had, 0, &missing)
                ? HENGE_TRANSFERS_INCOMPLETE
                : HENGE_TRANSFERS_COMPLETE;
 }
 
 void complete_publish(struct henge_transfers *transfers) {
-    const struct ranges *had = &transfers->had;
+    const struct ranges *had = &transfers->had, *settled = &transfers->settled;
     const bool is_due =
         transfers->had_grew &&
         (has_next_ranges(transfers) || transfers->now_ns - transfers->published_ns >= PUBLISH_NS);
@@ -52,7 +57,9 @@ void complete_publish(struct henge_transfers *transfers) {
     memory_init(&memory, &transfers->memory.allocator);
     /* If out of memory, nothing is reported as complete, which is safe. */
     struct complete_set *set =
-        had->count == 0 ? NULL : memory_alloc(&memory, set_bytes(had->count), HENGE_MEMORY_CORE);
+        had->count == 0
+            ? NULL
+            : memory_alloc(&memory, set_bytes(had->count + settled->count), HENGE_MEMORY_CORE);
     if (set != NULL) {
         *set = (struct complete_set){
             .entry.release = release,
@@ -60,8 +67,12 @@ void complete_publish(struct henge_transfers *transfers) {
             .absences = transfers->absences,
             .ring_version = henge_ring_version(transfers->rings[HENGE_RING_CURRENT]),
             .next_fingerprint = henge_ring_fingerprint(transfers->rings[HENGE_RING_NEXT]),
-            .ranges = {.all = set->all, .count = had->count}};
+            .ranges = {.all = set->all, .count = had->count},
+            .settled = {.all = set->all + had->count, .count = settled->count}};
         memcpy(set->all, had->all, had->count * sizeof(struct range));
+        for (uint32_t i = 0; i < settled->count; i++) {
+            set->settled.all[i] = settled->all[i];
+        }
     }
     /* Release: pairs with the load in henge_transfers_view_has. */
     struct complete_set *old =
@@ -102,6 +113,13 @@ static bool is_owner(const struct henge_transfers *transfers, const struct henge
     return false;
 }
 
+static bool has_same_rings(const struct henge_transfers *transfers, const struct henge_view *view,
+                           const struct complete_set *set) {
+    return henge_ring_version(ring_of(transfers, view, HENGE_RING_CURRENT)) == set->ring_version &&
+           henge_ring_fingerprint(ring_of(transfers, view, HENGE_RING_NEXT)) ==
+               set->next_fingerprint;
+}
+
 bool henge_transfers_view_has(const struct henge_transfers *transfers,
                               const struct henge_view *view, uint64_t after, uint64_t until) {
     /* Acquire: pairs with the exchange in complete_publish. */
@@ -116,17 +134,18 @@ bool henge_transfers_view_has(const struct henge_transfers *transfers,
     if (view->absences > set->absences || version > set->ring_version + 1) {
         return false;
     }
-    return (version == set->ring_version &&
-            henge_ring_fingerprint(ring_of(transfers, view, HENGE_RING_NEXT)) ==
-                set->next_fingerprint) ||
+    return has_same_rings(transfers, view, set) ||
            (is_owner(transfers, view, after + 1) && is_owner(transfers, view, until));
 }
 
 bool henge_transfers_view_is_settled(const struct henge_transfers *transfers,
                                      const struct henge_view *view, uint64_t after,
                                      uint64_t until) {
-    (void)transfers, (void)view, (void)after, (void)until;
-    return false; /* any disk may be read again */
+    /* Acquire: pairs with the exchange in complete_publish. */
+    const struct complete_set *set =
+        atomic_load_explicit(&transfers->complete, memory_order_acquire);
+    return set != NULL && ranges_have_interval(&set->settled, after, until) &&
+           view->absences == set->absences && has_same_rings(transfers, view, set);
 }
 
 enum henge_transfers_state henge_transfers_get_state(const struct henge_transfers *transfers) {

@@ -5,7 +5,7 @@
  * be dropped, including when memory runs out. */
 #include "base/hash.h"
 #include "base/min_max.h"
-#include "services/transfers/transfers_internal.h"
+#include "services/transfers/outgoing.h"
 
 #define RETRY_NS (250 * NS_PER_MS)
 #define OFFER_FIRST_NS (250 * NS_PER_MS)
@@ -14,72 +14,7 @@
 #define REQUEST_LAST_NS (8 * NS_PER_S)
 #define MISSING_NS (1 * NS_PER_S)
 
-enum { OUTGOING_MAX = 256, OFFERED_MAX = 256, MISSING_MAX = 24 };
-
-/* --- Writing --- */
-
-/* Collects entries for one peer, in as many datagrams as they need. */
-struct message {
-    struct henge_transfers *transfers;
-    const struct store_peer *peer;
-    struct store_header header;
-    struct bytes_writer writer;
-    uint8_t bytes[STORE_MESSAGE_BYTES_MAX];
-};
-
-static void message_rewind(struct message *message) {
-    message->header.count = 0;
-    message->writer =
-        bytes_writer_of(message->bytes, store_datagram_bytes_max(message->transfers->node));
-    store_header_put(&message->writer, &message->header);
-}
-
-static void message_start(struct message *message, struct henge_transfers *transfers,
-                          const struct store_peer *peer, enum store_message_kind kind) {
-    message->transfers = transfers;
-    message->peer = peer;
-    message->header =
-        (struct store_header){.to = peer->marker.instance,
-                              .from = transfers->link->instance,
-                              .kind = (uint8_t)kind,
-                              .serial = kind == STORE_RECEIPT ? peer->offer : peer->serial,
-                              .round = transfers->clock};
-    message_rewind(message);
-}
-
-static void message_flush(struct message *message) {
-    struct henge_transfers *transfers = message->transfers;
-    if (message->header.count > 0 && transfers->outgoing.count < 2 * OUTGOING_MAX) {
-        struct bytes_writer header = bytes_writer_of(message->bytes, sizeof(message->bytes));
-        store_header_put(&header, &message->header);
-        struct store_note *note =
-            store_note_create(transfers->env->memory, STORE_DATAGRAM, message->bytes,
-                              bytes_written(&message->writer));
-        if (note != NULL) {
-            note->member = message->peer->id;
-            note->generation = message->peer->generation;
-            store_notes_append(&transfers->outgoing, note);
-        }
-    }
-    message_rewind(message);
-}
-
-static void message_add(struct message *message, const struct store_entry *entry) {
-    const struct bytes_writer before = message->writer;
-    store_entry_put(&message->writer, message->header.kind, entry);
-    if (message->writer.failed) {
-        message->writer = before;
-        message_flush(message);
-        store_entry_put(&message->writer, message->header.kind, entry);
-    }
-    message->header.count++;
-}
-
-static void message_add_range(struct message *message, struct range range) {
-    struct store_entry entry;
-    entry.range = range;
-    message_add(message, &entry);
-}
+enum { OFFERED_MAX = 256, MISSING_MAX = 24 };
 
 /* --- Unlisted markers (marker.h) --- */
 
@@ -155,9 +90,18 @@ static void take_markers(struct henge_transfers *transfers, struct store_peer *p
 
 /* --- Receiving --- */
 
-/* A range that was given up is offered only when no reader can still accept a write for it. */
+/* A range that was given up is offered only when no reader can still accept a write for it. With
+ * quorum writes, no range is offered while a reader can accept one under an earlier ring. */
 static bool may_offer(const struct henge_transfers *transfers, struct range *range) {
-    return transfers->is_quiesced || ranges_cut(&transfers->owned, range);
+    return transfers->is_quiesced ||
+           (transfers->disk.id == 0 && ranges_cut(&transfers->owned, range));
+}
+
+/* Returns whether every write that is accepted here from now on is also sent to the asker. */
+static bool includes_asker(const struct henge_transfers *transfers, const struct store_peer *asker,
+                           struct range *range) {
+    const struct owners owners = owners_in(transfers, transfers->rings, range);
+    return transfers->is_quiesced && owners_have(&owners, asker);
 }
 
 static void add_holders(const struct henge_transfers *transfers, const struct store_peer *asker,
@@ -167,7 +111,7 @@ static void add_holders(const struct henge_transfers *transfers, const struct st
                &owners);
     peer_table_cut(&transfers->peers, &entry->range);
     /* Holders that are down come first, because the others can answer directly. */
-    for (int is_up = 0; is_up <= 1; is_up++) {
+    for (int is_up = 0; is_up <= ((entry->flags & ANSWER_COMPLETE) == 0); is_up++) {
         struct holder_walk walk = holder_walk_of(&transfers->peers, &owners, entry->range);
         for (const struct store_peer *peer; (peer = holder_walk_next(&walk)) != NULL;) {
             if (peer->is_up == is_up && peer != asker && peer != transfers->self &&
@@ -182,15 +126,23 @@ static void add_holders(const struct henge_transfers *transfers, const struct st
 /* Shortens the range to where one answer applies. */
 static void answer(const struct henge_transfers *transfers, const struct store_peer *asker,
                    struct store_entry *entry) {
+    if (!disk_is_admitted(transfers)) {
+        entry->flags = 0; /* it is discarding its data */
+        return;
+    }
     entry->flags = ranges_cut(&transfers->stored, &entry->range) ? ANSWER_STORED : 0;
     if (ranges_cut(&asker->debt, &entry->range) && !asker->is_owed_all &&
         may_offer(transfers, &entry->range)) {
         entry->flags |= ANSWER_OWED;
         entry->flags |= ranges_cut(&transfers->uncontested, &entry->range) ? ANSWER_SHARED : 0;
     }
-    if (ranges_cut(&transfers->had, &entry->range)) {
-        entry->flags |= ANSWER_COMPLETE;
-    } else {
+    const bool is_complete = ranges_cut(&transfers->had, &entry->range);
+    const bool has_quorums = transfers->disk.id != 0 && asker->marker.disk != 0;
+    entry->flags |= is_complete ? ANSWER_COMPLETE : 0;
+    if (is_complete && has_quorums && !includes_asker(transfers, asker, &entry->range)) {
+        entry->flags = ANSWER_EARLY;
+    } else if (!is_complete || has_quorums) {
+        /* One complete copy is no quorum, so the asker must know of the dead holders. */
         add_holders(transfers, asker, entry);
     }
 }
@@ -240,7 +192,7 @@ static void take_entry(struct message *reply, struct store_peer *peer,
         take_offer(transfers, peer, entry->range);
     } else if (header->kind == STORE_RECEIPT && header->serial == peer->serial) {
         take_receipt(transfers, peer, entry->range);
-    } else if (header->kind == STORE_ASK) {
+    } else if (header->kind == STORE_ASK && !disk_is_in_doubt(transfers)) {
         answer(transfers, peer, entry);
         message_add(reply, entry);
     } else if (header->kind == STORE_ANSWER) {
@@ -248,6 +200,7 @@ static void take_entry(struct message *reply, struct store_peer *peer,
         inquiries_answer(transfers, peer, header, entry);
     } else if (header->kind == STORE_MISSING && other != NULL &&
                (other->is_out || (other == peer && peer->marker.is_clear))) {
+        retirement_share(transfers, peer, other);
         entry->member.generation = other->generation;
         message_add(reply, entry);
     } else if (header->kind == STORE_OUT && other == transfers->self) {
@@ -256,6 +209,26 @@ static void take_entry(struct message *reply, struct store_peer *peer,
                other->generation <= entry->member.generation) {
         other->generation = entry->member.generation;
         roster_mark_out(transfers, other);
+    }
+}
+
+static void take_disk_message(struct henge_transfers *transfers, struct store_peer *peer,
+                              const struct store_header *header, struct bytes_reader *reader) {
+    struct store_entry entry;
+    if (transfers->disk.id == 0 || header->count == 0) {
+        return;
+    }
+    if (header->kind == STORE_TESTIMONY) {
+        admission_testimony(transfers, peer, header, reader);
+        return;
+    }
+    (void)store_entry_get(reader, header->kind, &entry);
+    if (header->kind == STORE_CHECK) {
+        witness_testify(transfers, peer, header, &entry);
+    } else if (header->kind == STORE_REFILLED) {
+        retirement_answer(transfers, peer, header, &entry);
+    } else {
+        retirement_take_fate(transfers, peer, header, &entry);
     }
 }
 
@@ -283,7 +256,14 @@ void exchange_receive(struct henge_transfers *transfers, const struct store_note
     if (!peer_is_paired(peer) || header.from != peer->marker.instance) {
         return;
     }
+    if (header.kind >= STORE_CHECK) {
+        take_disk_message(transfers, peer, &header, &reader);
+        return;
+    }
     if (header.kind == STORE_OFFER || header.kind == STORE_ANSWER) {
+        if (!peer_is_readable(peer)) {
+            return;
+        }
         peer->offered_ns = transfers->now_ns;
         if (header.serial > peer->offer) {
             peer_forget_offers(peer, &transfers->memory);
@@ -444,7 +424,8 @@ uint64_t exchange_step(struct henge_transfers *transfers) {
         if (peer->unreported.count > 0) {
             send_receipts(transfers, peer);
         }
-        if (peer->debt.count > 0 && !peer->is_owed_all && transfers->may_fetch) {
+        if (peer->debt.count > 0 && !peer->is_owed_all && transfers->may_fetch &&
+            disk_is_admitted(transfers)) {
             if (peer->offer_ns <= now_ns) {
                 send_offer(transfers, peer);
             }

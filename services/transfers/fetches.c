@@ -51,7 +51,7 @@ static void survey_holder(const struct henge_view *view, const struct store_peer
     const bool is_up = view == NULL ? peer->is_up
                                     : henge_members_find(view, peer->name, &member) == HENGE_OK &&
                                           member.status == HENGE_ALIVE;
-    if (!is_up) {
+    if (!is_up || (peer->is_up && !peer_is_readable(peer))) {
         survey->down++;
         return;
     }
@@ -90,8 +90,9 @@ static struct survey survey_of(const struct henge_transfers *transfers,
     /* Other members have reported that they store some of the range. */
     for (uint32_t i = 0; i < plan->candidates_count; i++) {
         const struct store_peer *peer = peer_table_find(&transfers->peers, plan->candidates[i].id);
-        if (peer != NULL && !peer->is_out && (plan->candidates[i].flags & ANSWER_STORED) != 0 &&
-            !owners_have(&owners, peer) && !ranges_overlap(&peer->holds, plan->range)) {
+        if (peer != NULL && !peer->is_out && !peer_is_void(peer) &&
+            (plan->candidates[i].flags & ANSWER_STORED) != 0 && !owners_have(&owners, peer) &&
+            !ranges_overlap(&peer->holds, plan->range)) {
             survey_holder(view, peer, false, answer_of(plan, peer), &survey);
         }
     }
@@ -168,6 +169,33 @@ void fetches_check_owned(struct henge_transfers *transfers) {
     }
 }
 
+void fetches_cancel_fills(struct henge_transfers *transfers, const struct ranges *ranges) {
+    for (uint32_t i = 0; i < transfers->fetches_max; i++) {
+        struct fetch *fetch = &transfers->fetches[i];
+        if (is_running(fetch) && !fetch->plan.is_handoff &&
+            ranges_overlap(ranges, fetch->plan.range)) {
+            cancel(transfers, fetch);
+        }
+    }
+}
+
+void fetches_cancel_all(struct henge_transfers *transfers) {
+    for (uint32_t i = 0; i < transfers->fetches_max; i++) {
+        if (is_running(&transfers->fetches[i])) {
+            cancel(transfers, &transfers->fetches[i]);
+        }
+    }
+}
+
+bool fetches_are_running(const struct henge_transfers *transfers) {
+    for (uint32_t i = 0; i < transfers->fetches_max; i++) {
+        if (transfers->fetches[i].id != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void fetches_check_sources(struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < transfers->fetches_max; i++) {
         struct fetch *fetch = &transfers->fetches[i];
@@ -242,6 +270,9 @@ bool fetch_arrived(struct henge_transfers *transfers, struct fetch *fetch) {
         retry_soon(transfers);
     }
     save_soon(transfers);
+    if (transfers->disk.id != 0 && !plan->is_handoff && has_next_ranges(transfers)) {
+        transfers->save_ns = 0; /* a restart can keep them complete from now on */
+    }
     fetch->id = 0;
     return true;
 }

@@ -27,7 +27,8 @@ enum { OPENED_PER_CALL = 256 };
 struct store_peer *candidate_peer(const struct henge_transfers *transfers,
                                   const struct candidate *candidate) {
     struct store_peer *peer = peer_table_find(&transfers->peers, candidate->id);
-    return peer != NULL && peer->is_up && peer->lifetime == candidate->lifetime ? peer : NULL;
+    return peer != NULL && peer_is_readable(peer) && peer->lifetime == candidate->lifetime ? peer
+                                                                                           : NULL;
 }
 
 void want_handoff(struct henge_transfers *transfers, struct store_peer *peer, struct range range) {
@@ -48,21 +49,10 @@ static void add_candidate(const struct henge_transfers *transfers, struct inquir
             return;
         }
     }
-    if (peer != transfers->self && peer->is_up && plan->candidates_count < CANDIDATES_MAX) {
+    if (peer != transfers->self && peer_is_readable(peer) &&
+        plan->candidates_count < CANDIDATES_MAX) {
         plan->candidates[plan->candidates_count++] =
             (struct candidate){.id = peer->id, .lifetime = peer->lifetime};
-    }
-}
-
-/* A member outside the ring may hold data or, if it is clear, at least know which members do. */
-static void add_outsiders(const struct henge_transfers *transfers, struct inquiry *inquiry,
-                          bool is_clear) {
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        const struct store_peer *peer = transfers->peers.all[i];
-        if (peer_is_paired(peer) && !peer->is_in_ring[HENGE_RING_CURRENT] &&
-            peer->marker.is_clear == is_clear) {
-            add_candidate(transfers, inquiry, peer);
-        }
     }
 }
 
@@ -72,6 +62,21 @@ struct tally {
     const struct store_peer *blocker; /* a holder that is down or silent */
     bool has_legacy;
 };
+
+/* A member outside the ring may hold data or, if it is clear, at least know which members do. */
+static void add_outsiders(const struct henge_transfers *transfers, struct inquiry *inquiry,
+                          bool is_clear, struct tally *tally) {
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        if (peer_is_paired(peer) && !peer->is_in_ring[HENGE_RING_CURRENT] &&
+            peer->marker.is_clear == is_clear) {
+            add_candidate(transfers, inquiry, peer);
+            const bool is_checking = peer != transfers->self && peer->marker.disk != 0 &&
+                                     peer->marker.standing == STANDING_CHECKING;
+            tally->blocker = is_checking && !is_clear ? peer : tally->blocker;
+        }
+    }
+}
 
 static void find_candidates(const struct henge_transfers *transfers, struct inquiry *inquiry,
                             struct tally *tally) {
@@ -84,7 +89,7 @@ static void find_candidates(const struct henge_transfers *transfers, struct inqu
     for (const struct store_peer *peer; (peer = holder_walk_next(&walk)) != NULL;) {
         if (peer != transfers->self) {
             add_candidate(transfers, inquiry, peer);
-            tally->blocker = peer->is_up ? tally->blocker : peer;
+            tally->blocker = peer_is_readable(peer) ? tally->blocker : peer;
         }
     }
     if (inquiry->is_widened) {
@@ -94,8 +99,8 @@ static void find_candidates(const struct henge_transfers *transfers, struct inqu
         add_candidate(transfers, inquiry, successors.all[i]);
     }
     if (inquiry->is_widened && transfers->has_outsiders) {
-        add_outsiders(transfers, inquiry, false);
-        add_outsiders(transfers, inquiry, true);
+        add_outsiders(transfers, inquiry, false, tally);
+        add_outsiders(transfers, inquiry, true, tally);
     }
 }
 
@@ -348,7 +353,7 @@ void inquiries_answer(struct henge_transfers *transfers, struct store_peer *peer
     for (uint32_t i = 0; i < INQUIRIES_MAX; i++) {
         struct inquiry *inquiry = &transfers->inquiries[i];
         if (inquiry->state != INQUIRY_OPEN || inquiry->plan.range.first != entry->range.first ||
-            header->round < inquiry->round) {
+            header->round < inquiry->round || (entry->flags & ANSWER_EARLY) != 0) {
             continue;
         }
         for (uint32_t k = 0; k < inquiry->plan.candidates_count; k++) {

@@ -11,10 +11,11 @@
 struct change {
     const struct store_rings *rings;
     struct ranges owns[2], owned;
-    struct ranges moved;   /* have other owners in one of the rings */
-    bool was_draining;     /* so a pending owner may have the only remaining copy */
-    struct ranges drained; /* a draining member has stopped owning them */
-    struct ranges lost;    /* no longer owned by this member */
+    struct ranges moved;     /* have other owners in one of the rings */
+    bool was_draining;       /* so a pending owner may have the only remaining copy */
+    struct ranges drained;   /* a draining member has stopped owning them */
+    struct ranges lost;      /* no longer owned by this member */
+    struct ranges regrouped; /* owned by this member, and have other next owners */
 };
 
 /* Calls peer_table_get, or marks the peers as members of the ring. */
@@ -44,12 +45,18 @@ static bool note_move(struct henge_transfers *transfers, struct change *change,
                       struct range range) {
     struct memory *memory = &transfers->memory;
     bool has_memory = ranges_add(&change->moved, memory, range);
+    /* A write needs a quorum of each ring, so it can miss a pending owner and a leaving one. That
+     * is harmless only if the two never share a ring, which another change can bring about. */
+    if (which == HENGE_RING_NEXT && transfers->disk.id != 0) {
+        has_memory &= ranges_add_part(&change->regrouped, memory, range, &transfers->owned);
+    }
     for (uint32_t i = 0; i < move->old_count; i++) {
         if ((move->lost >> i & 1) == 0) {
             continue;
         }
         struct store_peer *peer = peer_in(transfers, transfers->rings[which], move->old_slots[i]);
         peer->digest_change[which] -= digest_of(range);
+        has_memory &= which == HENGE_RING_NEXT || witness_move(transfers, peer, range, true);
         if (which == HENGE_RING_CURRENT && !peer->is_in_ring[HENGE_RING_NEXT]) {
             has_memory &= ranges_add(&change->drained, memory, range);
         }
@@ -67,6 +74,7 @@ static bool note_move(struct henge_transfers *transfers, struct change *change,
         struct store_peer *peer =
             peer_in(transfers, change->rings->ring[which], move->new_slots[i]);
         peer->digest_change[which] += digest_of(range);
+        has_memory &= which == HENGE_RING_NEXT || witness_move(transfers, peer, range, false);
         if (peer == transfers->self) {
             has_memory &= ranges_add(&change->owns[which], memory, range);
         }
@@ -152,6 +160,9 @@ static bool prepare(struct henge_transfers *transfers, struct change *change, bo
            (MUTANT(DELETES_WITHOUT_EVIDENCE) ||
             for_each_piece(transfers, &change->lost, owe_all_owners, rings)) &&
            (change->lost.count == 0 || keep_owned(transfers, &change->owned)) &&
+           ranges_subtract(&change->regrouped, memory, &transfers->owns[HENGE_RING_CURRENT]) &&
+           ranges_unite(&transfers->outdated, memory, &change->regrouped) &&
+           ranges_subtract(&transfers->had, memory, &change->regrouped) &&
            ranges_unite(&transfers->stored, memory, &change->owned);
 }
 
@@ -180,7 +191,7 @@ static void commit(struct henge_transfers *transfers, struct change *change, boo
     }
     swap(&transfers->owned, &change->owned);
     transfers->is_departing &= !transfers->self->is_in_ring[HENGE_RING_NEXT];
-    if (change->lost.count > 0) {
+    if (change->lost.count > 0 || (has_moved && transfers->disk.id != 0)) {
         transfers->is_quiesced = false;
         transfers->released_view = 0;
     }
@@ -189,6 +200,7 @@ static void commit(struct henge_transfers *transfers, struct change *change, boo
         transfers->has_newcomer |= has_grown;
         transfers->changed_ns = transfers->now_ns;
         transfers->settled_ns = TIME_NEVER;
+        transfers->disk.round = transfers->retirement.round = 0;
         transfers->must_replan = transfers->has_new_debts = transfers->missing_changed = true;
         transfers->has_missed_writes |= MUTANT(REFETCHES_EVERYTHING);
         transfers->save_ns = 0;
@@ -201,6 +213,9 @@ bool ownership_change(struct henge_transfers *transfers, const struct store_ring
     struct change change = {.rings = rings};
     bool has_moved = false;
     transfers->has_missed_writes |= rings->follows_gap;
+    for (uint32_t i = 0; rings->follows_gap && i < transfers->peers.count; i++) {
+        witness_abstain(transfers, transfers->peers.all[i]);
+    }
     const bool is_unknown = transfers->is_content_unknown || rings->follows_gap;
     const bool has_memory = (!is_unknown || (visit_members(transfers, rings->ring[0], NULL) &&
                                              visit_members(transfers, rings->ring[1], NULL) &&
@@ -209,8 +224,8 @@ bool ownership_change(struct henge_transfers *transfers, const struct store_ring
     if (has_memory) {
         commit(transfers, &change, has_moved);
     }
-    struct ranges *sets[] = {&change.owns[0], &change.owns[1], &change.owned,
-                             &change.moved,   &change.lost,    &change.drained};
+    struct ranges *sets[] = {&change.owns[0], &change.owns[1], &change.owned,    &change.moved,
+                             &change.lost,    &change.drained, &change.regrouped};
     for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++) {
         ranges_clear(sets[i], &transfers->memory);
     }

@@ -82,14 +82,15 @@ struct holder_walk holder_walk_of(const struct peer_table *peers, const struct o
 const struct store_peer *holder_walk_next(struct holder_walk *walk) {
     while (walk->index < walk->owners->count) {
         const struct store_peer *peer = walk->owners->all[walk->index++];
-        if (!peer->is_out) {
+        if (!peer->is_out && !peer_is_void(peer)) {
             return peer;
         }
     }
     while (walk->listed != NULL) {
         const struct store_peer *peer = walk->listed;
         walk->listed = peer->next_holder;
-        if (ranges_overlap(&peer->holds, walk->range) && !owners_have(walk->owners, peer)) {
+        if (ranges_overlap(&peer->holds, walk->range) && !owners_have(walk->owners, peer) &&
+            !peer_is_void(peer)) {
             return peer;
         }
     }
@@ -114,6 +115,7 @@ void peer_table_remove(struct peer_table *peers, uint32_t index) {
         peer_table_prune_holders(peers);
     }
     ranges_clear(&peer->debt, peers->memory);
+    ranges_clear(&peer->disk.lapsed, peers->memory);
     memory_release(peers->memory, peer->requested, sizeof(*peer->requested), HENGE_MEMORY_CORE);
     memory_release(peers->memory, peer, sizeof(*peer), HENGE_MEMORY_CORE);
 }

@@ -6,6 +6,7 @@
 
 #include "base/map.h"
 #include "henge/ring.h"
+#include "services/transfers/disk.h"
 #include "services/transfers/marker.h"
 #include "services/transfers/ranges.h"
 
@@ -66,6 +67,8 @@ struct store_peer {
     uint64_t serial;    /* rises with every new debt, which invalidates earlier receipts */
     uint64_t offer_ns, offer_wait_ns; /* when to send the next offer, and the backoff after it */
     uint64_t offer_from;              /* the hash at which that offer starts */
+
+    struct peer_disk disk; /* used with has_quorum_writes */
 };
 
 struct peer_table {
@@ -129,6 +132,36 @@ static inline uint32_t peer_digest(const struct store_peer *peer) {
 /* Returns whether messages can be exchanged with its store. */
 static inline bool peer_is_paired(const struct store_peer *peer) {
     return peer->is_up && peer->marker.instance != 0;
+}
+
+/* Returns whether it has the same ranges in both rings. */
+static inline bool peer_is_steady(const struct store_peer *peer) {
+    return peer->digest[HENGE_RING_CURRENT] == peer->digest[HENGE_RING_NEXT];
+}
+
+/* Returns whether it is up, and runs a store without has_quorum_writes. */
+static inline bool peer_lacks_option(const struct store_peer *peer) {
+    return peer->is_up && (peer->is_legacy || (peer_is_paired(peer) && peer->marker.disk == 0));
+}
+
+static inline bool peer_disk_is_covered(const struct store_peer *peer) {
+    return peer->disk.id != 0 && !peer->disk.is_uncovered;
+}
+
+/* Returns whether it runs on a disk that has stopped being a holder, so that it counts as empty. */
+static inline bool peer_is_void(const struct store_peer *peer) {
+    const struct marker *marker = &peer->marker;
+    if (!peer->is_up || marker->disk == 0) {
+        return false;
+    }
+    return marker->standing == STANDING_DISCARDING ||
+           (marker->disk == peer->disk.id && peer->disk.fate >= FATE_EVICTED);
+}
+
+/* Returns whether it can be a source. A holder that cannot is treated as if it were down. */
+static inline bool peer_is_readable(const struct store_peer *peer) {
+    return peer->is_up && !peer_is_void(peer) &&
+           (peer->marker.disk == 0 || peer->marker.standing >= STANDING_CLAIMING);
 }
 
 /* Returns whether it is down and may hold data. */

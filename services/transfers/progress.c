@@ -18,6 +18,8 @@
 /* The pause before an announcement that only shows more progress, and the steps that it shows. */
 #define PROGRESS_PAUSE_NS (2 * NS_PER_S)
 enum { PROGRESS_STEP_PERCENT = 10 };
+/* The pause before a store says that it is tidy, in case another fetch follows. */
+#define TIDY_PAUSE_NS (1 * NS_PER_S)
 /* Time for a drained member's last marker to spread before it leaves. */
 #define CLEAR_SPREADS_NS (250 * NS_PER_MS)
 /* Time for the application to carry out a DELETE before the state file forgets the range. */
@@ -48,6 +50,8 @@ static bool take_rings(struct henge_transfers *transfers, const struct store_cal
         henge_ring_destroy(transfers->start_next);
         transfers->start_ring = transfers->start_next = NULL;
         fetches_check_owned(transfers);
+        fetches_cancel_fills(transfers, &transfers->outdated);
+        ranges_clear(&transfers->outdated, &transfers->memory);
         transfers->rings_taken = input->rings[i].number;
         *released_out = i;
     }
@@ -72,6 +76,13 @@ static bool take_members(struct henge_transfers *transfers, const struct store_c
 }
 
 static void react(struct henge_transfers *transfers) {
+    if (transfers->disk.was_absent) {
+        admission_doubt(transfers);
+    }
+    if (transfers->has_missed_writes) {
+        ranges_clear(&transfers->disk.claim, &transfers->memory);
+    }
+    transfers->has_missed_writes |= transfers->disk.was_absent;
     if (transfers->has_missed_writes) {
         ranges_clear(&transfers->had, &transfers->memory);
         transfers->must_publish = transfers->must_replan = transfers->has_new_debts = true;
@@ -80,11 +91,16 @@ static void react(struct henge_transfers *transfers) {
     if (transfers->must_replan) {
         fetches_check_sources(transfers);
     }
-    transfers->has_missed_writes = transfers->has_newcomer = false;
+    transfers->has_missed_writes = transfers->has_newcomer = transfers->disk.was_absent = false;
     if (!transfers->is_quiesced && transfers->released_view != 0) {
         transfers->is_quiesced =
             henge_node_await_readers(transfers->node, transfers->released_view, 0) == HENGE_OK;
     }
+}
+
+static bool may_fetch(const struct henge_transfers *transfers) {
+    return !transfers->is_pending && !disk_is_in_doubt(transfers) && !transfers->disk.must_delete &&
+           transfers->now_ns - transfers->changed_ns >= transfers->settle_ns;
 }
 
 /* Process changes before datagrams, so that a receipt never cancels a debt that arose after it. */
@@ -105,6 +121,7 @@ static enum henge_status take_input(struct henge_transfers *transfers, uint32_t 
     has_memory &= take_members(transfers, &input);
     react(transfers);
     has_memory = has_memory && debts_step(transfers);
+    transfers->may_fetch = has_memory && may_fetch(transfers); /* the answers depend on it */
     for (const struct store_note *note = input.datagrams.first; has_memory && note != NULL;
          note = note->next) {
         exchange_receive(transfers, note);
@@ -177,7 +194,7 @@ static struct outlook outlook_of(const struct henge_transfers *transfers) {
         outlook.is_moving |= is_waiting && !(peer->lacks_markers && was_complete);
         outlook.is_in_debt |=
             peer->is_in_ring[HENGE_RING_NEXT] && peer_is_owed(peer) && !peer->is_legacy;
-        outlook.is_steady &= peer->digest[HENGE_RING_CURRENT] == peer->digest[HENGE_RING_NEXT];
+        outlook.is_steady &= peer_is_steady(peer);
         outlook.has_next |= peer->is_in_ring[HENGE_RING_NEXT];
     }
     return outlook;
@@ -203,15 +220,6 @@ static enum henge_status announce(struct henge_transfers *transfers, const struc
     return status;
 }
 
-enum henge_status progress_begin(struct henge_transfers *transfers) {
-    const struct store_link *link = transfers->link;
-    const struct marker marker = {.role_id = link->role_id,
-                                  .name_id = link->name_id,
-                                  .instance = link->instance,
-                                  .replicas = (uint8_t)transfers->replicas};
-    return announce(transfers, &marker, 0);
-}
-
 /* Returns how long this member delays its announcement after a change. A joining member does
  * not. */
 static uint64_t stagger_ns(const struct henge_transfers *transfers) {
@@ -219,6 +227,35 @@ static uint64_t stagger_ns(const struct henge_transfers *transfers) {
     return members == 0 || transfers->self->state == HENGE_RING_JOINING
                ? 0
                : transfers->self->id % members * ANNOUNCE_NS;
+}
+
+/* Updates the fields of has_quorum_writes. Returns whether they have changed. */
+static bool mark_disk(const struct henge_transfers *transfers, struct marker *marker) {
+    const struct own_disk *disk = &transfers->disk;
+    const struct marker before = *marker;
+    if (disk->id == 0) {
+        return false;
+    }
+    marker->disk = disk->id;
+    marker->standing = disk->standing;
+    marker->is_covered = disk->is_covered;
+    marker->checks = disk->checks;
+    marker->is_tidy = transfers->tidy_ns != TIME_NEVER &&
+                      (before.is_tidy || transfers->now_ns - transfers->tidy_ns >=
+                                             TIDY_PAUSE_NS + stagger_ns(transfers));
+    return marker->disk != before.disk || marker->standing != before.standing ||
+           marker->is_covered != before.is_covered || marker->checks != before.checks ||
+           marker->is_tidy != before.is_tidy;
+}
+
+enum henge_status progress_begin(struct henge_transfers *transfers) {
+    const struct store_link *link = transfers->link;
+    struct marker marker = {.role_id = link->role_id,
+                            .name_id = link->name_id,
+                            .instance = link->instance,
+                            .replicas = (uint8_t)transfers->replicas};
+    (void)mark_disk(transfers, &marker);
+    return announce(transfers, &marker, 0);
 }
 
 /* Returns what to announce instead of `announced`, given the value that stands for the next ring. A
@@ -247,10 +284,6 @@ static bool mark_shortfall(const struct henge_transfers *transfers, struct short
     const bool is_hidden =
         before.percent == 100 && (transfers->had.count == 0 || has_next_ranges(transfers));
     return is_hidden || transfers->now_ns - transfers->changed_ns >= stagger_ns(transfers);
-}
-
-static bool sees_majority(const struct henge_transfers *transfers) {
-    return atomic_load_explicit(&transfers->sees_majority, memory_order_relaxed);
 }
 
 static bool is_majority_advertised(const struct henge_transfers *transfers) {
@@ -290,15 +323,16 @@ static bool advertise_progress(struct henge_transfers *transfers, struct outlook
     report_shortfall(transfers, shortfall);
     bool has_advertised = false;
     const bool has_new_majority = mark_majority(transfers, &marker);
-    if (mark_shortfall(transfers, shortfall, &marker) || has_new_majority ||
+    const bool has_new_disk = mark_disk(transfers, &marker);
+    if (mark_shortfall(transfers, shortfall, &marker) || has_new_majority || has_new_disk ||
         marker.digest != self->marker.digest || marker.is_clear != self->marker.is_clear ||
         arrived != transfers->arrived) {
         has_advertised = announce(transfers, &marker, arrived) == HENGE_OK;
     }
-    struct store_call call = {
-        .operation = STORE_AWAIT_DATA,
-        .awaits_data = self->state == HENGE_RING_JOINING &&
-                       (outlook->is_waiting || (transfers->awaits_data && transfers->is_pending))};
+    struct store_call call = {.operation = STORE_AWAIT_DATA,
+                              .awaits_data = self->state == HENGE_RING_JOINING &&
+                                             (outlook->is_waiting || disk_is_in_doubt(transfers) ||
+                                              (transfers->awaits_data && transfers->is_pending))};
     /* A node that loses its place starts to wait by itself, even if there is nothing to fetch. */
     const bool is_new = call.awaits_data != transfers->awaits_data;
     const bool is_ready =
@@ -327,7 +361,8 @@ static void decide(struct henge_transfers *transfers, const struct outlook *outl
     const uint64_t now_ns = transfers->now_ns;
     /* While the application holds too many views, a restart of an owner goes unnoticed. */
     const uint64_t views_delayed = counter_get(transfers->env->gossip.views_delayed);
-    const bool is_informed = self->is_up && views_delayed == transfers->views_delayed;
+    const bool is_informed =
+        self->is_up && !disk_is_in_doubt(transfers) && views_delayed == transfers->views_delayed;
     transfers->views_delayed = views_delayed;
     const bool is_settled = is_informed && self->state == HENGE_RING_ACTIVE && outlook->is_steady &&
                             outlook->has_next && !outlook->is_moving && !transfers->is_pending &&
@@ -395,10 +430,26 @@ static enum henge_status read_events(struct henge_transfers *transfers, bool *ha
     return status;
 }
 
+/* The rules of has_quorum_writes. Returns when they next have work. */
+static uint64_t disks_step(struct henge_transfers *transfers) {
+    witness_step(transfers);
+    const uint64_t next_ns = admission_step(transfers);
+    retirement_step(transfers);
+    transfers->tidy_ns = settled_is_tidy(transfers)
+                             ? time_earlier(transfers->tidy_ns, transfers->now_ns)
+                             : TIME_NEVER;
+    settled_step(transfers);
+    /* The witnesses rely on the marker, so it must not get ahead of the file. */
+    state_file_step(transfers);
+    return transfers->disk.was_absent || transfers->disk.must_delete
+               ? transfers->now_ns + RECHECK_SOON_NS
+               : next_ns;
+}
+
 static uint64_t step(struct henge_transfers *transfers, bool is_soon) {
     struct outlook outlook;
-    transfers->may_fetch =
-        !transfers->is_pending && transfers->now_ns - transfers->changed_ns >= transfers->settle_ns;
+    const uint64_t disk_ns = transfers->disk.id != 0 ? disks_step(transfers) : TIME_NEVER;
+    transfers->may_fetch = may_fetch(transfers);
     if (transfers->must_replan) {
         fetches_check_sources(transfers); /* a datagram has reported an eviction */
     }
@@ -411,7 +462,7 @@ static uint64_t step(struct henge_transfers *transfers, bool is_soon) {
     decide(transfers, &outlook);
     report_step(transfers);
     is_soon |= transfers->may_fetch && !transfers->is_planned && transfers->can_open;
-    return time_earlier(exchange_ns, next_time(transfers, is_soon));
+    return time_earlier(time_earlier(exchange_ns, disk_ns), next_time(transfers, is_soon));
 }
 
 enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64_t now_ns,

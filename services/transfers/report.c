@@ -1,6 +1,6 @@
 /* services/transfers/report.c - logs which members block a join, a drain, a fill or a delete. Each
- * kind of wait is logged after a grace period and then once a minute. Stalled handoffs are
- * reported as a health condition instead. */
+ * kind of wait is logged after a grace period and then once a minute. Stalled handoffs, a
+ * refused disk and holders that cost the majority are health conditions. */
 #include "base/log.h"
 #include "core/health/condition_text.h"
 #include "services/transfers/transfers_internal.h"
@@ -126,9 +126,7 @@ static bool is_missing(const struct henge_transfers *transfers, const struct sto
 
 static void report_majority(struct henge_transfers *transfers) {
     char names[NAMES_BYTES];
-    const bool sees_majority =
-        atomic_load_explicit(&transfers->sees_majority, memory_order_relaxed);
-    if (is_due(transfers, !sees_majority, GRACE_NS, &transfers->minority_ns) &&
+    if (is_due(transfers, !sees_majority(transfers), GRACE_NS, &transfers->minority_ns) &&
         write_names(transfers, is_missing, names) > 0) {
         log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s cannot reach a majority of the members that hold data. Missing: %s",
@@ -144,9 +142,14 @@ static bool is_unserved(const struct henge_transfers *transfers, const struct st
 }
 
 /* A node may have several stores, so it is the gossip thread that posts the condition. */
+static bool post(struct henge_transfers *transfers, enum store_condition condition,
+                 const struct henge_condition_state *texts) {
+    struct store_call call = {.operation = STORE_CONDITION, .condition = condition, .texts = texts};
+    return store_call(transfers, &call) == HENGE_OK;
+}
+
 static bool report_stall(struct henge_transfers *transfers, const char *owners) {
     struct henge_condition_state stall = {0};
-    struct store_call call = {.operation = STORE_STALLED, .stall = &stall};
     if (owners[0] != '\0') {
         CONDITION_CAUSE(&stall,
                         "for over a minute, %s could not fetch the ranges that %s has to hand off, "
@@ -158,7 +161,7 @@ static bool report_stall(struct henge_transfers *transfers, const char *owners) 
                          "whatever henge_transfers_has returns; do not reply with no keys instead, "
                          "which can lose writes");
     }
-    return store_call(transfers, &call) == HENGE_OK;
+    return post(transfers, STORE_HANDOFF_STALLED, &stall);
 }
 
 /* A storage engine written for release 0.1.0 may serve only the ranges for which
@@ -191,6 +194,69 @@ static void report_handoffs(struct henge_transfers *transfers) {
     }
 }
 
+static bool is_former_owner(const struct henge_transfers *transfers,
+                            const struct store_peer *peer) {
+    return is_missing(transfers, peer) && !peer_is_in_a_ring(peer);
+}
+
+/* The node has a majority, so no other condition explains why the store has none. */
+static void report_holders(struct henge_transfers *transfers) {
+    struct henge_condition_state state = {0};
+    char names[NAMES_BYTES] = "";
+    if (!sees_majority(transfers) && roster_reaches_owners(transfers) &&
+        transfers->holders_missing > 0 && write_names(transfers, is_former_owner, names) > 0) {
+        CONDITION_CAUSE(&state,
+                        "the transfers have no majority, because former owners that may hold data "
+                        "still count: %.150s",
+                        names);
+        CONDITION_REMEDY(&state, "restart them with their data, or if they are gone for good, run "
+                                 "'henge evict' with their names, which gives up the writes that "
+                                 "only they have");
+    }
+    const uint64_t holders = names[0] == '\0' ? 0 : hash64_text(names);
+    if (holders != transfers->reported_holders && post(transfers, STORE_HOLDERS_MISSING, &state)) {
+        transfers->reported_holders = holders;
+    }
+}
+
+static void describe_refusal(const struct henge_transfers *transfers,
+                             struct henge_condition_state *state) {
+    static const char *const reasons[FINDING_RETIRED + 1] = {
+        [FINDING_NONE] = "an earlier run found it to be outdated",
+        [FINDING_UNKNOWN] = "no owner remembers it",
+        [FINDING_SUPERSEDED] = "another disk has since been used under this name",
+        [FINDING_EVICTED] = "the member was evicted before its ranges had been refilled"};
+    CONDITION_CAUSE(state,
+                    "the disk of %s is refused, because %s; its keys could undo deletions. Nothing "
+                    "has been deleted",
+                    transfers->env->config->name, reasons[transfers->disk.ruling]);
+    CONDITION_REMEDY(state, "restart the member with an empty disk; or, to merge its keys anyway, "
+                            "start it once as restored (the transfers option is_restored)");
+}
+
+void report_refusal(const struct henge_transfers *transfers) {
+    struct henge_condition_state state = {0};
+    describe_refusal(transfers, &state);
+    log_write(transfers->env->log, HENGE_LOG_ERROR, "%s; %s", state.cause, state.remedy);
+}
+
+static void report_disk(struct henge_transfers *transfers) {
+    const bool is_discarding = transfers->disk.standing == STANDING_DISCARDING;
+    if (is_discarding && !transfers->has_reported_discard) {
+        log_write(transfers->env->log, HENGE_LOG_WARN,
+                  "%s: this member's ranges were refilled while it was away, so it deletes its old "
+                  "keys before it fetches",
+                  transfers->self->name);
+    }
+    transfers->has_reported_discard = is_discarding;
+    if (transfers->disk.standing == STANDING_REFUSED && !transfers->has_reported_refusal) {
+        struct henge_condition_state state = {0};
+        describe_refusal(transfers, &state);
+        report_refusal(transfers); /* the application may exit before the condition is logged */
+        transfers->has_reported_refusal = post(transfers, STORE_DISK_REFUSED, &state);
+    }
+}
+
 void report_shortfall(struct henge_transfers *transfers, struct shortfall shortfall) {
     const uint64_t blocker = shortfall.blocker != NULL ? shortfall.blocker->id : 0;
     struct store_call call = {.operation = STORE_PROGRESS,
@@ -206,6 +272,8 @@ void report_shortfall(struct henge_transfers *transfers, struct shortfall shortf
 
 void report_step(struct henge_transfers *transfers) {
     report_handoffs(transfers);
+    report_disk(transfers);
+    report_holders(transfers);
     report_majority(transfers);
     report_state(transfers);
     report_fills(transfers);

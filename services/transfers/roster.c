@@ -53,6 +53,10 @@ void roster_note(struct henge_transfers *transfers, const struct store_note *not
         interrupt(transfers, peer);
     }
     if (note->kind == STORE_MEMBER_EVICTED && !is_outdated) {
+        if (peer_disk_is_covered(peer) && peer->disk.fate < FATE_EVICTED) {
+            peer->disk.fate = FATE_EVICTED;
+            transfers->save_ns = 0;
+        }
         roster_mark_out(transfers, peer);
     }
     transfers->view_number = 0;
@@ -65,10 +69,14 @@ static void take_self(struct henge_transfers *transfers, const struct henge_view
     struct store_peer *self = transfers->self;
     const bool has_left_ring =
         member->ring_state == HENGE_RING_JOINING && self->state != HENGE_RING_JOINING;
-    if ((has_left_ring || member->generation != self->generation ||
-         view->absences != transfers->absences) &&
-        !MUTANT(RETURNS_WITHOUT_FETCHING)) {
-        transfers->has_missed_writes = true;
+    /* Before the first scan, nothing is complete yet. */
+    if (self->generation != 0 && !MUTANT(RETURNS_WITHOUT_FETCHING)) {
+        transfers->has_missed_writes |= has_left_ring;
+        transfers->disk.was_absent |= has_left_ring || member->generation != self->generation ||
+                                      view->absences != transfers->absences;
+    }
+    if (transfers->disk.standing == STANDING_TRUSTED) {
+        transfers->disk.trusted_generation = member->generation;
     }
     /* A drain ends with the loss of this disk, so every owner must have read it. Reads count only
      * once the member is out of the next ring, which an installed ring can delay: until then, it
@@ -102,6 +110,7 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     const bool has_new_store =
         marker != NULL && peer->instance != 0 && peer->instance != marker->instance;
     const bool was_paired = peer->marker.instance != 0;
+    const bool was_readable = peer_is_readable(peer), was_void = peer_is_void(peer);
     if (has_restarted || has_new_store || (peer->is_up && !is_up)) {
         interrupt(transfers, peer);
     } else if (peer->is_up != is_up || was_paired != (marker != NULL)) {
@@ -129,6 +138,13 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     peer->is_up = is_up;
     peer->is_out &= !is_up && !has_restarted;
     peer->scan = transfers->scans;
+    const struct record *record = member->record;
+    witness_marker(transfers, peer, peer->payload_version != record->payload_version);
+    peer->payload_version = record->payload_version;
+    if (peer->marker.disk != 0 &&
+        (was_readable != peer_is_readable(peer) || was_void != peer_is_void(peer))) {
+        transfers->must_replan = true;
+    }
     /* A member that predates handoffs cannot report one; leaving after a drain implies it. */
     if (peer->is_legacy && member->status == HENGE_LEFT && peer->state == HENGE_RING_DRAINING) {
         roster_mark_out(transfers, peer);
@@ -224,7 +240,6 @@ static bool take_members(struct henge_transfers *transfers, const struct henge_v
         /* The view may still list a generation that is older than another store has reported. */
         if (member.status <= HENGE_SUSPECT || member.generation >= peer->generation) {
             peer->arrived = arrived == NULL ? 0 : strtoull(arrived, NULL, 16);
-            peer->payload_version = record->payload_version;
             take_member(transfers, peer, &member, marker);
             peer->lacks_markers = !is_current && peer->is_up && !peer->is_legacy;
             peer->had_store |= peer->lacks_markers;
@@ -259,7 +274,7 @@ static void evaluate_peer(struct henge_transfers *transfers, struct store_peer *
 
 /* Returns whether there is a reason to remember the peer. */
 static bool is_needed(const struct store_peer *peer) {
-    return peer_is_in_a_ring(peer) || peer->is_out ||
+    return peer_is_in_a_ring(peer) || peer->is_out || peer_disk_is_covered(peer) ||
            (peer->is_up &&
             (peer->marker.instance != 0 || peer->is_legacy || peer->lacks_markers)) ||
            (peer->holds.count > 0 && peer->generation != 0);
@@ -269,6 +284,7 @@ static void evaluate_peers(struct henge_transfers *transfers) {
     struct peer_table *peers = &transfers->peers;
     uint32_t known = 0, reachable = 0, out = 0;
     const struct store_peer *oldest_out = NULL;
+    bool is_covered = transfers->disk.is_covered;
     transfers->has_legacy = transfers->has_outsiders = false;
     transfers->holders_missing = 0;
     for (uint32_t i = peers->count; i-- > 0;) {
@@ -282,6 +298,7 @@ static void evaluate_peers(struct henge_transfers *transfers) {
         }
         const bool is_known = !peer->is_out && (peer_is_in_a_ring(peer) || peer->holds.count > 0);
         known += is_known;
+        is_covered &= !is_known || !peer->disk.is_uncovered;
         reachable += is_known && peer->is_up && !peer->is_suspect;
         transfers->holders_missing += is_known && !peer->is_up && !peer_is_in_a_ring(peer);
         transfers->has_legacy |= peer->is_up && peer->is_legacy;
@@ -296,13 +313,16 @@ static void evaluate_peers(struct henge_transfers *transfers) {
     if (out > OUT_MAX) {
         peer_table_remove(peers, *map_find(&peers->by_id, oldest_out->id));
     }
-    transfers->reaches_holders = transfers->self->is_up && is_majority(reachable, known);
+    /* With quorum writes, the node's list of owners is the only electorate. */
+    transfers->holders_missing = is_covered ? 0 : transfers->holders_missing;
+    transfers->reaches_holders =
+        transfers->self->is_up && (is_covered || is_majority(reachable, known));
 }
 
 /* The node's list of owners covers the rings of all members and of its own role. It has what a view
  * lacks: the owners that were already missing when this store started, which ones are newcomers,
  * and how many of the ALIVE ones are out of reach. */
-static bool reaches_owners(const struct henge_transfers *transfers) {
+bool roster_reaches_owners(const struct henge_transfers *transfers) {
     const struct service_env *env = transfers->env;
     if (transfers->role[0] == '\0') {
         return counter_get(env->gossip.has_majority) != 0;
@@ -312,10 +332,10 @@ static bool reaches_owners(const struct henge_transfers *transfers) {
 }
 
 void roster_publish_majority(struct henge_transfers *transfers) {
-    const bool sees_majority = transfers->reaches_holders && reaches_owners(transfers);
+    const bool has_majority = transfers->reaches_holders && roster_reaches_owners(transfers);
     /* Relaxed: nothing else is read through it. Other threads keep the line cached. */
-    if (atomic_load_explicit(&transfers->sees_majority, memory_order_relaxed) != sees_majority) {
-        atomic_store_explicit(&transfers->sees_majority, sees_majority, memory_order_relaxed);
+    if (sees_majority(transfers) != has_majority) {
+        atomic_store_explicit(&transfers->sees_majority, has_majority, memory_order_relaxed);
     }
 }
 

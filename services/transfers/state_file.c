@@ -22,6 +22,14 @@
  *               bit 3: has handed off everything
  *          set  ranges that it may hold
  *          set  debts to it
+ *     with has_quorum_writes only (disk.h). Earlier releases ignore this part, and drop it:
+ *          u64 disk, u64 generation in which it was last trusted, u8 enum standing
+ *          u8   bit 0: covered; bit 1: new
+ *          set  ranges that are complete or claimed
+ *          u32  number of other members, then for each:
+ *               u64 name hash, u64 disk, u64 generation, u8 checks, u8 enum disk_fate
+ *               u8  1: uncovered
+ *               set lapses
  *     u64  XXH3 (64 bits, seed 0) of all preceding bytes
  *
  * NAME.store-ID.rings holds two u32: how many rings the node has published for the store, and how
@@ -29,6 +37,7 @@
 #include "services/transfers/state_file.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "base/min_max.h"
 #include "core/storage/data_file.h"
 #include "core/storage/ring_tally.h"
 #include "services/transfers/transfers_internal.h"
@@ -39,6 +48,7 @@
 
 enum { MAGIC = 0x4f545348 /* "HSTO" */, FORMAT = 1, SUFFIX_BYTES = 16, CHECKSUM_BYTES = 8 };
 enum { PEER_OUT = 1 << 0, PEER_HAD_STORE = 1 << 1, PEER_OWED_ALL = 1 << 2, PEER_CLEAR = 1 << 3 };
+enum { DISK_COVERED = 1 << 0, DISK_NEW = 1 << 1, DISK_RECORD_BYTES = 32 };
 
 #define RETRY_NS (1 * NS_PER_S)
 
@@ -78,18 +88,52 @@ static size_t ring_bytes(const struct henge_transfers *transfers, enum henge_rin
                : henge_ring_saved_bytes(ring);
 }
 
-static size_t bytes_bound(const struct henge_transfers *transfers) {
+static size_t bytes_bound(const struct henge_transfers *transfers, const struct ranges *complete) {
     size_t bytes = 64 + ring_bytes(transfers, HENGE_RING_CURRENT) +
                    ring_bytes(transfers, HENGE_RING_NEXT) + ranges_bytes(&transfers->stored) +
-                   ranges_bytes(&transfers->deleted);
+                   ranges_bytes(&transfers->deleted) + DISK_RECORD_BYTES + ranges_bytes(complete);
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
-        bytes += 16 + HENGE_NAME_BYTES + ranges_bytes(&peer->holds) + ranges_bytes(&peer->debt);
+        bytes += 16 + HENGE_NAME_BYTES + ranges_bytes(&peer->holds) + ranges_bytes(&peer->debt) +
+                 DISK_RECORD_BYTES + ranges_bytes(&peer->disk.lapsed);
     }
     return bytes;
 }
 
-static bool encode(const struct henge_transfers *transfers, struct bytes_writer *writer) {
+static void put_disks(const struct henge_transfers *transfers, const struct ranges *complete,
+                      struct bytes_writer *writer) {
+    const struct own_disk *own = &transfers->disk;
+    bytes_put_u64(writer, own->id);
+    bytes_put_u64(writer, own->trusted_generation);
+    bytes_put_u8(writer, (uint8_t)own->standing);
+    bytes_put_u8(writer, (own->is_covered ? DISK_COVERED : 0) | (own->is_new ? DISK_NEW : 0));
+    put_ranges(writer, complete);
+    bytes_put_u32(writer, transfers->peers.count - 1);
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        if (peer != transfers->self) {
+            bytes_put_u64(writer, peer->id);
+            bytes_put_u64(writer, peer->disk.id);
+            bytes_put_u64(writer, peer->disk.generation);
+            bytes_put_u8(writer, peer->disk.checks);
+            bytes_put_u8(writer, (uint8_t)peer->disk.fate);
+            bytes_put_u8(writer, peer->disk.is_uncovered);
+            put_ranges(writer, &peer->disk.lapsed);
+        }
+    }
+}
+
+/* Witnesses follow only the current ring, so a pending owner can claim nothing. */
+static bool find_complete(struct henge_transfers *transfers, struct ranges *complete) {
+    struct memory *memory = &transfers->memory;
+    return !transfers->disk.is_covered ||
+           (ranges_unite(complete, memory, &transfers->had) &&
+            ranges_intersect(complete, memory, &transfers->owns[HENGE_RING_CURRENT]) &&
+            ranges_unite(complete, memory, &transfers->disk.claim));
+}
+
+static bool encode(const struct henge_transfers *transfers, const struct ranges *complete,
+                   struct bytes_writer *writer) {
     bytes_put_u32(writer, MAGIC);
     bytes_put_u32(writer, FORMAT);
     bytes_put_u32(writer, transfers->replicas);
@@ -120,6 +164,9 @@ static bool encode(const struct henge_transfers *transfers, struct bytes_writer 
             put_ranges(writer, &peer->debt);
         }
     }
+    if (transfers->disk.id != 0) {
+        put_disks(transfers, complete, writer);
+    }
     bytes_put_u64(writer, hash64(writer->start, bytes_written(writer)));
     return !writer->failed;
 }
@@ -132,14 +179,19 @@ static void save(struct henge_transfers *transfers) {
     if (file.directory[0] == '\0' || transfers->start_ring != NULL) {
         return; /* there is no data_dir, or nothing has happened yet */
     }
-    const size_t size = bytes_bound(transfers);
+    struct ranges complete = {0};
+    if (!find_complete(transfers, &complete)) {
+        ranges_clear(&complete, &transfers->memory);
+    }
+    const size_t size = bytes_bound(transfers, &complete);
     void *bytes = memory_alloc(&transfers->memory, size, HENGE_MEMORY_CORE);
     struct bytes_writer writer = bytes_writer_of(bytes, bytes == NULL ? 0 : size);
-    const bool is_encoded = bytes != NULL && encode(transfers, &writer);
+    const bool is_encoded = bytes != NULL && encode(transfers, &complete, &writer);
     const bool is_saved =
         is_encoded && data_file_write(&file, bytes, bytes_written(&writer)) == HENGE_OK;
     const int reason = is_encoded ? errno : ENOMEM;
     memory_release(&transfers->memory, bytes, size, HENGE_MEMORY_CORE);
+    ranges_clear(&complete, &transfers->memory);
     if (!is_saved) {
         /* Without a file, the next start assumes the worst, which is safer than trusting an
          * outdated one. */
@@ -215,6 +267,45 @@ static enum henge_status get_peer(struct henge_transfers *transfers, struct byte
     return status;
 }
 
+static enum henge_status get_peer_disk(struct henge_transfers *transfers,
+                                       struct bytes_reader *reader) {
+    struct store_peer *peer = peer_table_find(&transfers->peers, bytes_get_u64(reader));
+    if (peer == NULL || peer == transfers->self) {
+        return HENGE_CORRUPT;
+    }
+    peer->disk.id = bytes_get_u64(reader);
+    peer->disk.generation = bytes_get_u64(reader);
+    peer->disk.checks = bytes_get_u8(reader);
+    const uint8_t fate = bytes_get_u8(reader);
+    reader->failed |= fate > FATE_RETIRED;
+    peer->disk.fate = reader->failed ? FATE_HOLDER : (enum disk_fate)fate;
+    peer->disk.is_uncovered = bytes_get_u8(reader) != 0;
+    return get_ranges(reader, &transfers->memory, &peer->disk.lapsed);
+}
+
+static enum henge_status get_disks(struct henge_transfers *transfers, struct bytes_reader *reader) {
+    struct own_disk *own = &transfers->disk;
+    if (reader->at == reader->end) { /* it was written without the option */
+        for (uint32_t i = 0; i < transfers->peers.count; i++) {
+            transfers->peers.all[i]->disk.is_uncovered = transfers->peers.all[i]->had_store;
+        }
+        return HENGE_OK;
+    }
+    own->id = bytes_get_u64(reader);
+    own->trusted_generation = bytes_get_u64(reader);
+    const uint8_t standing = bytes_get_u8(reader);
+    const uint8_t flags = bytes_get_u8(reader);
+    reader->failed |= standing > STANDING_TRUSTED;
+    own->standing = reader->failed ? STANDING_TRUSTED : (enum standing)standing;
+    own->is_covered = (flags & DISK_COVERED) != 0;
+    own->is_new = (flags & DISK_NEW) != 0;
+    enum henge_status status = get_ranges(reader, &transfers->memory, &own->claim);
+    for (uint32_t count = bytes_get_u32(reader); count > 0 && status == HENGE_OK; count--) {
+        status = get_peer_disk(transfers, reader);
+    }
+    return status;
+}
+
 /* A size of 0 leaves *ring_out as it is. */
 static enum henge_status get_ring(struct henge_transfers *transfers, struct bytes_reader *reader,
                                   struct henge_ring **ring_out) {
@@ -277,13 +368,20 @@ static enum henge_status content_read(struct memory *memory, const struct data_f
                : HENGE_CORRUPT;
 }
 
+/* What the file says about the previous run. */
+struct previous_run {
+    bool has_same_replicas;
+    bool is_last;       /* no later run has left the file as it was */
+    bool has_all_rings; /* it saved every ring that it used */
+};
+
 static enum henge_status decode(struct henge_transfers *transfers, struct bytes_reader reader,
-                                bool *is_current_out) {
-    *is_current_out = bytes_get_u32(&reader) == transfers->replicas;
+                                bool has_quorum_writes, struct previous_run *run_out) {
+    run_out->has_same_replicas = bytes_get_u32(&reader) == transfers->replicas;
     /* A later run that did not write the file, as after a downgrade, may have stored anything.
      * Without a saved generation, such a run cannot be ruled out. */
     const uint64_t previous_generation = transfers->env->previous_generation;
-    *is_current_out &= bytes_get_u64(&reader) >= previous_generation && previous_generation != 0;
+    run_out->is_last = bytes_get_u64(&reader) >= previous_generation && previous_generation != 0;
     enum henge_status status = adopt_rings(transfers, &reader);
     for (int i = 0; i < 2 && status == HENGE_OK; i++) { /* stored, and recently deleted */
         status = get_ranges(&reader, &transfers->memory, &transfers->stored);
@@ -291,14 +389,19 @@ static enum henge_status decode(struct henge_transfers *transfers, struct bytes_
     for (uint32_t count = bytes_get_u32(&reader); count > 0 && status == HENGE_OK; count--) {
         status = get_peer(transfers, &reader);
     }
+    if (status == HENGE_OK && has_quorum_writes) {
+        status = get_disks(transfers, &reader);
+    }
     return status == HENGE_OK && reader.failed ? HENGE_CORRUPT : status;
 }
 
 static enum henge_status load(struct henge_transfers *transfers, const struct data_file *file,
-                              bool *is_current_out) {
+                              bool has_quorum_writes, struct previous_run *run_out) {
     struct content content;
     enum henge_status status = content_read(&transfers->memory, file, &content);
-    status = status == HENGE_OK ? decode(transfers, content.reader, is_current_out) : status;
+    if (status == HENGE_OK) {
+        status = decode(transfers, content.reader, has_quorum_writes, run_out);
+    }
     memory_release(&transfers->memory, content.bytes, content.size, HENGE_MEMORY_CORE);
     return status;
 }
@@ -323,31 +426,34 @@ enum henge_status state_file_ring(struct memory *memory, const struct henge_conf
     return status == HENGE_NO_MEMORY ? status : HENGE_OK;
 }
 
-bool state_file_load(struct henge_transfers *transfers, bool is_empty) {
-    char suffix[SUFFIX_BYTES];
-    char path[DATA_PATH_BYTES];
-    const struct data_file file = file_of(transfers, suffix);
-    bool is_current = false;
-    const enum henge_status status = file.directory[0] == '\0' || MUTANT(RESTART_FORGETS)
-                                         ? HENGE_NOT_FOUND
-                                         : load(transfers, &file, &is_current);
-    if (status != HENGE_OK && status != HENGE_NOT_FOUND && status != HENGE_NO_MEMORY) {
-        (void)data_file_set_aside(&file);
-        log_write(transfers->env->log, HENGE_LOG_WARN,
-                  "%s: %s is damaged, unreadable or from a later release, and has been renamed to "
-                  "*.unused. Every range will be handed off again before it is deleted",
-                  file.name, data_file_path(&file, path));
+/* Decides where the disk stands at the start. `is_valid` says whether the file could be read. */
+static void resume_disk(struct henge_transfers *transfers,
+                        const struct henge_transfers_options *options, uint64_t generation,
+                        const struct previous_run *run, bool is_valid) {
+    struct own_disk *disk = &transfers->disk;
+    const bool is_same = is_valid && disk->id != 0 && !options->is_empty && !options->is_restored;
+    disk->is_covered =
+        options->is_empty || (is_valid && disk->is_covered && run->has_same_replicas);
+    if (!is_same) {
+        disk->id = max_of(disk->id + 1, generation);
+        disk->is_new = true;
+        disk->standing = STANDING_TRUSTED;
+    } else if (disk->standing != STANDING_REFUSED && disk->standing != STANDING_DISCARDING) {
+        disk->standing = disk->is_covered ? STANDING_CHECKING : STANDING_TRUSTED;
     }
-    if (file.directory[0] != '\0') {
-        char tally_path[DATA_PATH_BYTES + sizeof(".rings")];
-        bool was_even;
-        (void)snprintf(tally_path, sizeof(tally_path), "%s.rings", data_file_path(&file, path));
-        transfers->tally = ring_tally_open(tally_path, &was_even);
-        is_current &= was_even;
+    if (disk->standing != STANDING_CHECKING) {
+        ranges_clear(&disk->claim, &transfers->memory);
     }
+    const bool has_seen_all = is_same && run->has_same_replicas && run->has_all_rings;
+    for (uint32_t i = 0; !has_seen_all && i < transfers->peers.count; i++) {
+        witness_abstain(transfers, transfers->peers.all[i]);
+    }
+}
+
+/* Applying the first ring then hands off everything that is stored but not owned. */
+static bool resume_content(struct henge_transfers *transfers, bool is_empty, bool is_known) {
     transfers->has_had_peers = transfers->peers.count > 1;
-    transfers->is_content_unknown =
-        !is_empty && (status != HENGE_OK || !is_current) && !MUTANT(RESTART_FORGETS);
+    transfers->is_content_unknown = !is_empty && !is_known && !MUTANT(RESTART_FORGETS);
     transfers->is_content_restored = !is_empty && !MUTANT(RESTART_FORGETS);
     ranges_clear(&transfers->owned, &transfers->memory);
     if (is_empty) {
@@ -359,7 +465,43 @@ bool state_file_load(struct henge_transfers *transfers, bool is_empty) {
          i++) {
         ranges_clear(&transfers->peers.all[i]->debt, &transfers->memory);
     }
-    /* Applying the first ring then hands off everything that is stored but not owned. */
-    return status != HENGE_NO_MEMORY &&
-           ranges_unite(&transfers->owned, &transfers->memory, &transfers->stored);
+    return ranges_unite(&transfers->owned, &transfers->memory, &transfers->stored);
+}
+
+enum henge_status state_file_load(struct henge_transfers *transfers,
+                                  const struct henge_transfers_options *options,
+                                  uint64_t generation) {
+    char suffix[SUFFIX_BYTES];
+    char path[DATA_PATH_BYTES];
+    const struct data_file file = file_of(transfers, suffix);
+    struct previous_run run = {.has_all_rings = true};
+    transfers->disk.standing = STANDING_TRUSTED;
+    const enum henge_status status = file.directory[0] == '\0' || MUTANT(RESTART_FORGETS)
+                                         ? HENGE_NOT_FOUND
+                                         : load(transfers, &file, options->has_quorum_writes, &run);
+    if (status == HENGE_NO_MEMORY) {
+        return status;
+    }
+    if (status != HENGE_OK && status != HENGE_NOT_FOUND) {
+        (void)data_file_set_aside(&file);
+        log_write(transfers->env->log, HENGE_LOG_WARN,
+                  "%s: %s is damaged, unreadable or from a later release, and has been renamed to "
+                  "*.unused. Every range will be handed off again before it is deleted",
+                  file.name, data_file_path(&file, path));
+    }
+    if (file.directory[0] != '\0') {
+        char tally_path[DATA_PATH_BYTES + sizeof(".rings")];
+        (void)snprintf(tally_path, sizeof(tally_path), "%s.rings", data_file_path(&file, path));
+        transfers->tally = ring_tally_open(tally_path, &run.has_all_rings);
+    }
+    bool is_known = status == HENGE_OK && run.has_same_replicas && run.is_last && run.has_all_rings;
+    if (options->has_quorum_writes) {
+        resume_disk(transfers, options, generation, &run, status == HENGE_OK);
+        is_known &= !options->is_restored;
+    }
+    if (transfers->disk.standing == STANDING_REFUSED) {
+        return HENGE_CONFLICT;
+    }
+    const bool is_empty = options->is_empty || transfers->disk.standing == STANDING_DISCARDING;
+    return resume_content(transfers, is_empty, is_known) ? HENGE_OK : HENGE_NO_MEMORY;
 }

@@ -54,8 +54,8 @@ bool store_entry_get(struct bytes_reader *reader, uint8_t kind, struct store_ent
             return false;
         }
     }
-    return !reader->failed &&
-           (kind >= STORE_MISSING || entry_out->range.first <= entry_out->range.last);
+    const bool is_range = kind < STORE_MISSING || kind == STORE_TESTIMONY;
+    return !reader->failed && (!is_range || entry_out->range.first <= entry_out->range.last);
 }
 
 bool store_message_check(struct bytes_reader *reader, struct store_header *header_out) {
@@ -68,7 +68,7 @@ bool store_message_check(struct bytes_reader *reader, struct store_header *heade
     struct bytes_reader entries = *reader;
     struct store_entry entry;
     bool is_valid =
-        !reader->failed && header_out->kind >= STORE_OFFER && header_out->kind <= STORE_MARKERS;
+        !reader->failed && header_out->kind >= STORE_OFFER && header_out->kind <= STORE_FATE;
     for (uint32_t i = 0; is_valid && i < header_out->count; i++) {
         is_valid = store_entry_get(&entries, header_out->kind, &entry);
     }

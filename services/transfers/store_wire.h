@@ -9,24 +9,35 @@
  *     u8   kind
  *     u64  the holder's serial number for this owner
  *     u64  the asking store's round
- *     u16  entries; each starts with u64 first hash, u64 last hash (kinds 1 to 4)
+ *     u16  entries; each starts with u64 first hash, u64 last hash (kinds 1 to 4, and 10)
  *          or u64 name hash, u64 generation (kinds 5 and 6)
  *          or u32 name, u32 instance, u32 digest, u32 clear (kind 8)
+ *          or u64 disk, u64 generation in which it was last trusted (kind 9)
+ *          or u64 name hash, u64 disk (kinds 11 and 12)
  *
  *     1 OFFER    Fetch these ranges from the sender. Repeated with backoff until confirmed.
  *     2 RECEIPT  These ranges were fetched after the offer with this serial number; any other is
  *                ignored.
  *     3 ASK      Requests the state of these ranges.
  *     4 ANSWER   Each range, cut to the part with a uniform state, is followed by u8 flags
- *                (ANSWER_*), u8 count, and if incomplete up to 4 holders: u64 generation, u8 name
- *                length, name.
+ *                (ANSWER_*), u8 count, and up to 4 holders: u64 generation, u8 name length, name.
  *     5 MISSING  The sender is waiting for these members; sent every second to a random store. A
  *                drained member names itself to confirm that its handoff is known.
  *     6 OUT      The reply: these members were evicted or have handed off.
  *     7 GET_MARKERS  Requests a node's unlisted markers. The receiver's instance is 0, the serial
  *                is the id of a role, and the only entry is zero.
  *     8 MARKERS  The reply, from a store of that role. The serial is the payload version of the
- *                sender's record, and the round is the number of markers. */
+ *                sender's record, and the round is the number of markers.
+ *
+ * The remaining kinds pass only between stores with has_quorum_writes (disk.h).
+ *
+ *     9 CHECK    What do you know about my disk? The serial is the hash from which to list lapses.
+ *    10 TESTIMONY  The reply. The serial is an enum finding. The first entry is the range that the
+ *                datagram covers, and the others are the lapses in it.
+ *    11 REFILLED  Have you done your part to refill this disk's ranges? The serial is a hash of the
+ *                fingerprints of both rings.
+ *    12 FATE     The serial is the disk's enum disk_fate. With the round of a REFILLED, it says
+ *                yes to that; otherwise the round is 0. */
 #ifndef SERVICES_TRANSFERS_STORE_WIRE_H
 #define SERVICES_TRANSFERS_STORE_WIRE_H
 
@@ -42,14 +53,19 @@ enum store_message_kind {
     STORE_MISSING, /* I am waiting for these members; have they been evicted? */
     STORE_OUT,     /* these members have been evicted or have handed off */
     STORE_GET_MARKERS,
-    STORE_MARKERS
+    STORE_MARKERS,
+    STORE_CHECK,
+    STORE_TESTIMONY,
+    STORE_REFILLED,
+    STORE_FATE
 };
 
 enum {
     ANSWER_STORED = 1 << 0,
     ANSWER_COMPLETE = 1 << 1,
-    ANSWER_OWED = 1 << 2,  /* counts as an offer */
-    ANSWER_SHARED = 1 << 3 /* the other owners have all that I have, so read any of us */
+    ANSWER_OWED = 1 << 2,   /* counts as an offer */
+    ANSWER_SHARED = 1 << 3, /* the other owners have all that I have, so read any of us */
+    ANSWER_EARLY = 1 << 4   /* ask again: I may still accept writes that are not sent to you */
 };
 
 enum { ANSWER_HOLDERS_MAX = 4, STORE_MESSAGE_BYTES_MAX = 1500 };

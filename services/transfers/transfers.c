@@ -93,7 +93,30 @@ static enum henge_status attach(struct henge_transfers *transfers, const char *n
     return status;
 }
 
-static bool state_create(struct henge_transfers *transfers, bool is_empty) {
+static uint64_t own_generation(const struct henge_transfers *transfers) {
+    const struct henge_view *view;
+    struct henge_member self = {0};
+    henge_reader_begin(transfers->reader, &view);
+    const enum henge_status status = henge_members_by_slot(view, henge_view_self(view), &self);
+    henge_reader_end(transfers->reader);
+    return status == HENGE_OK ? self.generation : 0;
+}
+
+/* The rules rest on a ring that only a majority changes, and on saved state. */
+static bool supports_quorum_writes(const struct henge_transfers *transfers) {
+    const struct henge_config *config = transfers->env->config;
+    if (config->ring_policy == HENGE_RING_POLICY_STORAGE && config->data_dir[0] != '\0') {
+        return true;
+    }
+    log_write(transfers->env->log, HENGE_LOG_WARN,
+              "%s: has_quorum_writes has no effect on any member, because this one lacks "
+              "ring.policy = storage or a data_dir",
+              config->name);
+    return false;
+}
+
+static enum henge_status state_create(struct henge_transfers *transfers,
+                                      struct henge_transfers_options options) {
     const struct henge_ring_parameters parameters = {.size_bytes = sizeof(parameters),
                                                      .allocator = &transfers->memory.allocator};
     transfers->self = peer_table_get(&transfers->peers, transfers->env->config->name);
@@ -101,11 +124,20 @@ static bool state_create(struct henge_transfers *transfers, bool is_empty) {
                                             sizeof(struct fetch), HENGE_MEMORY_CORE);
     if (transfers->self == NULL || transfers->fetches == NULL ||
         henge_ring_build(&parameters, NULL, 0, &transfers->start_ring) != HENGE_OK) {
-        return false;
+        return HENGE_NO_MEMORY;
     }
     transfers->rings[HENGE_RING_CURRENT] = transfers->rings[HENGE_RING_NEXT] =
         transfers->start_ring;
-    return state_file_load(transfers, is_empty);
+    options.has_quorum_writes = options.has_quorum_writes && supports_quorum_writes(transfers);
+    const enum henge_status status =
+        state_file_load(transfers, &options, own_generation(transfers));
+    if (status == HENGE_CONFLICT) {
+        report_refusal(transfers);
+    }
+    transfers->disk.must_delete = transfers->disk.standing == STANDING_DISCARDING;
+    atomic_init(&transfers->state, disk_is_admitted(transfers) ? HENGE_TRANSFERS_INCOMPLETE
+                                                               : HENGE_TRANSFERS_CHECKING);
+    return status;
 }
 
 static enum henge_status open(struct henge_transfers *transfers,
@@ -122,8 +154,8 @@ static enum henge_status open(struct henge_transfers *transfers,
     if (status == HENGE_OK) {
         status = attach(transfers, options->name);
     }
-    if (status == HENGE_OK && !state_create(transfers, options->is_empty)) {
-        status = HENGE_NO_MEMORY;
+    if (status == HENGE_OK) {
+        status = state_create(transfers, *options);
     }
     return status == HENGE_OK ? progress_begin(transfers) : status;
 }
@@ -151,11 +183,10 @@ enum henge_status henge_transfers_create(struct henge_node *node,
         transfers->replicas = options.replicas;
         transfers->sources_needed =
             options.has_quorum_writes && options.replicas > 4 ? (options.replicas + 1) / 2 : 2;
-        atomic_init(&transfers->state, HENGE_TRANSFERS_INCOMPLETE);
         transfers->fetches_max = options.fetches_max;
         transfers->omits_arrived = options.omits_arrived;
         transfers->awaits_data = transfers->env->config->ring_await_data != 0;
-        transfers->settled_ns = TIME_NEVER;
+        transfers->settled_ns = transfers->tidy_ns = TIME_NEVER;
         transfers->tally = -1;
         transfers->settle_ns = options.settle_ms * NS_PER_MS;
         transfers->keep_ns = options.keep_ms * NS_PER_MS;
@@ -203,9 +234,10 @@ void henge_transfers_destroy(struct henge_transfers *transfers) {
     if (transfers->reader != NULL) {
         henge_reader_destroy(transfers->reader);
     }
-    struct ranges *sets[] = {&transfers->owns[0], &transfers->owns[1], &transfers->owned,
-                             &transfers->had,     &transfers->stored,  &transfers->uncontested,
-                             &transfers->begun,   &transfers->stalled, &transfers->deleted};
+    struct ranges *sets[] = {&transfers->owns[0],  &transfers->owns[1], &transfers->owned,
+                             &transfers->had,      &transfers->stored,  &transfers->uncontested,
+                             &transfers->begun,    &transfers->stalled, &transfers->deleted,
+                             &transfers->outdated, &transfers->settled, &transfers->disk.claim};
     for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++) {
         ranges_clear(sets[i], memory);
     }
@@ -232,7 +264,7 @@ bool henge_transfers_has(const struct henge_transfers *transfers, uint64_t after
 }
 
 bool henge_transfers_sees_majority(const struct henge_transfers *transfers) {
-    return atomic_load_explicit(&transfers->sees_majority, memory_order_relaxed);
+    return sees_majority(transfers);
 }
 
 /* Evaluates a ring that no poll has seen yet, using henge.arrived. */
@@ -308,6 +340,13 @@ enum henge_status henge_transfers_next(struct henge_transfers *transfers,
     if (fetches_next_cancelled(transfers, event_out)) {
         return HENGE_OK;
     }
+    /* A crash must find the decision on disk, or the remaining keys would be read again. */
+    if (transfers->disk.must_delete && transfers->save_ns != 0 && !transfers->has_save_failed) {
+        transfers->disk.must_delete = false;
+        *event_out = (struct henge_transfer_event){
+            .type = HENGE_TRANSFER_DELETE, .after = UINT64_MAX, .until = UINT64_MAX};
+        return HENGE_OK;
+    }
     const bool gives_up_data = transfers->may_delete || transfers->drain == DRAIN_DONE;
     const bool is_safe =
         gives_up_data && !transfers->must_retake && progress_is_up_to_date(transfers);
@@ -347,5 +386,9 @@ enum henge_status henge_transfers_arrived(struct henge_transfers *transfers, uin
         return HENGE_NOT_FOUND;
     }
     transfers->may_have_work = true;
-    return fetch_arrived(transfers, fetch) ? HENGE_OK : HENGE_NO_MEMORY;
+    if (!fetch_arrived(transfers, fetch)) {
+        return HENGE_NO_MEMORY;
+    }
+    admission_arrived(transfers);
+    return HENGE_OK;
 }

@@ -13,14 +13,21 @@
  * holders what they have (an inquiry). Invariant: a range becomes complete only through a fetch
  * from a complete source, or from all holders.
  *
+ * disk.h describes what has_quorum_writes adds.
+ *
  * Each file calls only those listed before it:
  *
  *     owners.c       looks up the owners of ranges
  *     debts.c        what each owner has yet to fetch from this member
+ *     outgoing.c     builds datagrams
+ *     witness.c      what has become of the other members' disks
  *     ownership.c    ring changes: owned ranges, debts and holders
  *     roster.c       membership changes: who is up, restarted or evicted
  *     inquiries.c    finds the sources of missing ranges
  *     fetches.c      FETCH and CANCELLED events, and arrivals
+ *     admission.c    whether this member's disk may be used, and is still complete
+ *     retirement.c   when a removed member stops being a holder
+ *     settled.c      where no old data can come back
  *     exchange.c     messages to and from other stores
  *     complete.c     publishes the complete ranges to other threads
  *     state_file.c   what survives a restart
@@ -107,6 +114,7 @@ struct henge_transfers {
     struct ranges had;                 /* owned and complete */
     struct ranges stored;              /* everything that the application may store */
     struct ranges uncontested;         /* had, and owed to at most one member */
+    struct ranges outdated;            /* their fills must start again, after a ring change */
     bool is_content_unknown;           /* until the first ring: then everything counts as stored */
     bool is_content_restored; /* `stored` rests on the state file, which may be out of date */
     bool is_sweeping;         /* debts for unknown content are being added */
@@ -158,6 +166,14 @@ struct henge_transfers {
     uint64_t arrived_ns;  /* of the last arrival */
     uint32_t next_source; /* index of the peer whose offers are next */
 
+    struct own_disk disk;         /* admission.c */
+    struct retirement retirement; /* retirement.c */
+
+    /* settled.c */
+    struct ranges settled;
+    uint64_t situation, situation_due_ns; /* what that rests on, and when it has lasted enough */
+    uint64_t tidy_ns;                     /* since when this store is tidy; TIME_NEVER: it is not */
+
     /* exchange.c */
     struct store_notes outgoing;
     uint64_t missing_ns; /* when to ask about missing members */
@@ -186,6 +202,8 @@ struct henge_transfers {
     char stalled_owners[HENGE_NAME_BYTES + 24]; /* as reported to the node */
     uint8_t reported_percent;                   /* likewise */
     uint64_t reported_blocker;
+    uint64_t reported_holders; /* a hash of the names in holders_missing; 0: it does not hold */
+    bool has_reported_refusal, has_reported_discard;
 
     /* progress.c */
     bool is_open;           /* henge_transfers_create has succeeded */
@@ -245,12 +263,27 @@ bool debts_assume_the_worst(struct henge_transfers *transfers);
 /* Turns is_owed_all into debts for the members that are up. */
 bool debts_step(struct henge_transfers *transfers);
 
+/* witness.c */
+/* Records that the peer has lost or gained a range of the current ring. */
+bool witness_move(struct henge_transfers *transfers, struct store_peer *peer, struct range range,
+                  bool is_loss);
+/* This store may have missed rings, so it cannot vouch for the peer until it has seen it again. */
+void witness_abstain(struct henge_transfers *transfers, struct store_peer *peer);
+/* Replaces the record of the peer's disk. */
+void witness_adopt(struct henge_transfers *transfers, struct store_peer *peer, uint64_t disk);
+/* Call this when the peer's marker or status has changed. */
+void witness_marker(struct henge_transfers *transfers, struct store_peer *peer, bool is_new_record);
+void witness_step(struct henge_transfers *transfers);
+void witness_testify(struct henge_transfers *transfers, const struct store_peer *peer,
+                     const struct store_header *header, const struct store_entry *entry);
+
 /* ownership.c */
 /* Moves on to the next pair of rings. After a failure, call it again with the same pair. */
 bool ownership_change(struct henge_transfers *transfers, const struct store_rings *rings);
 
 /* roster.c */
 void roster_note(struct henge_transfers *transfers, const struct store_note *note);
+bool roster_reaches_owners(const struct henge_transfers *transfers);
 /* Updates henge_transfers_sees_majority, which can change without a new view. */
 void roster_publish_majority(struct henge_transfers *transfers);
 void roster_mark_out(struct henge_transfers *transfers, struct store_peer *peer);
@@ -271,6 +304,9 @@ void want_handoff(struct henge_transfers *transfers, struct store_peer *peer, st
 /* fetches.c */
 /* Cancels the fetches of ranges that the member does not own. */
 void fetches_check_owned(struct henge_transfers *transfers);
+void fetches_cancel_fills(struct henge_transfers *transfers, const struct ranges *ranges);
+void fetches_cancel_all(struct henge_transfers *transfers);
+bool fetches_are_running(const struct henge_transfers *transfers);
 /* Cancels the fetches that can no longer achieve anything. */
 void fetches_check_sources(struct henge_transfers *transfers);
 /* These return false if there is no event. */
@@ -282,6 +318,30 @@ void fetch_describe(struct henge_transfers *transfers, struct fetch *fetch,
                     struct henge_transfer_event *event);
 bool fetch_arrived(struct henge_transfers *transfers, struct fetch *fetch);
 
+/* admission.c */
+/* Turns the complete ranges into a claim, and begins a check. The caller then clears them. */
+void admission_doubt(struct henge_transfers *transfers);
+/* Call this when a fetch has arrived. */
+void admission_arrived(struct henge_transfers *transfers);
+void admission_testimony(struct henge_transfers *transfers, struct store_peer *peer,
+                         const struct store_header *header, struct bytes_reader *reader);
+/* Returns when the next question is due. */
+uint64_t admission_step(struct henge_transfers *transfers);
+
+/* retirement.c */
+/* Sends what is known about the member's disk, if it is covered. */
+void retirement_share(struct henge_transfers *transfers, const struct store_peer *to,
+                      const struct store_peer *member);
+void retirement_answer(struct henge_transfers *transfers, const struct store_peer *asker,
+                       const struct store_header *header, const struct store_entry *entry);
+void retirement_take_fate(struct henge_transfers *transfers, struct store_peer *sender,
+                          const struct store_header *header, const struct store_entry *entry);
+void retirement_step(struct henge_transfers *transfers);
+
+/* settled.c */
+bool settled_is_tidy(const struct henge_transfers *transfers);
+void settled_step(struct henge_transfers *transfers);
+
 /* exchange.c */
 void exchange_receive(struct henge_transfers *transfers, const struct store_note *note);
 /* Queues the datagrams that are due, and returns when the next one is. */
@@ -292,8 +352,11 @@ void complete_publish(struct henge_transfers *transfers);
 void complete_destroy(struct henge_transfers *transfers);
 
 /* state_file.c */
-/* Restores the state of the previous run, if there is a usable file. */
-bool state_file_load(struct henge_transfers *transfers, bool is_empty);
+/* Restores the state of the previous run, if there is a usable file. `generation` is this member's.
+ * Fails with HENGE_NO_MEMORY, or HENGE_CONFLICT if the disk has been refused. */
+enum henge_status state_file_load(struct henge_transfers *transfers,
+                                  const struct henge_transfers_options *options,
+                                  uint64_t generation);
 /* Writes the file if that is due. */
 void state_file_step(struct henge_transfers *transfers);
 
@@ -307,6 +370,7 @@ struct shortfall shortfall_of(const struct henge_transfers *transfers);
 /* report.c */
 /* Passes it to the node, if it has changed. */
 void report_shortfall(struct henge_transfers *transfers, struct shortfall shortfall);
+void report_refusal(const struct henge_transfers *transfers);
 void report_step(struct henge_transfers *transfers);
 
 /* progress.c */
@@ -316,6 +380,20 @@ enum henge_status progress_begin(struct henge_transfers *transfers);
 bool progress_is_up_to_date(struct henge_transfers *transfers);
 /* Saves the state, including the rings that have been published since the last poll. */
 void progress_end(struct henge_transfers *transfers);
+
+static inline bool sees_majority(const struct henge_transfers *transfers) {
+    return atomic_load_explicit(&transfers->sees_majority, memory_order_relaxed);
+}
+
+/* Returns whether the store may serve as a source. Without has_quorum_writes, it always may. */
+static inline bool disk_is_admitted(const struct henge_transfers *transfers) {
+    return transfers->disk.standing >= STANDING_CLAIMING;
+}
+
+/* Returns whether the store may neither use its data nor fetch any. */
+static inline bool disk_is_in_doubt(const struct henge_transfers *transfers) {
+    return transfers->disk.standing < STANDING_DISCARDING;
+}
 
 static inline bool has_next_ranges(const struct henge_transfers *transfers) {
     struct range missing;

@@ -8,14 +8,35 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { ROLE, NAME, INSTANCE, DIGEST, CLEAR, REPLICAS, PERCENT, BLOCKER, MISSING, FIELDS };
+enum {
+    ROLE,
+    NAME,
+    INSTANCE,
+    DIGEST,
+    CLEAR,
+    REPLICAS,
+    PERCENT,
+    BLOCKER,
+    MISSING,
+    DISK,
+    STATE,
+    FIELDS
+};
+enum { STATE_STANDING = 7, STATE_COVERED = 1 << 3, STATE_TIDY = 1 << 4, STATE_CHECKS_SHIFT = 8 };
 
 void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]) {
     const int used = snprintf(text_out, STORE_MARKER_BYTES,
                               "%" PRIx32 " %" PRIx32 " %" PRIx32 " %08" PRIx32 " %d %x %x",
                               marker->role_id, marker->name_id, marker->instance, marker->digest,
                               marker->is_clear, marker->replicas, marker->percent);
-    if (marker->missing != 0) {
+    if (marker->disk != 0) {
+        const unsigned state = marker->standing | (marker->is_covered ? STATE_COVERED : 0U) |
+                               (marker->is_tidy ? STATE_TIDY : 0U) |
+                               (unsigned)marker->checks << STATE_CHECKS_SHIFT;
+        (void)snprintf(text_out + used, STORE_MARKER_BYTES - (size_t)used,
+                       " %" PRIx32 " %x %" PRIx64 " %x", marker->blocker, marker->missing,
+                       marker->disk, state);
+    } else if (marker->missing != 0) {
         (void)snprintf(text_out + used, STORE_MARKER_BYTES - (size_t)used, " %" PRIx32 " %x",
                        marker->blocker, marker->missing);
     } else if (marker->blocker != 0) {
@@ -44,6 +65,14 @@ bool marker_read(const char *text, struct marker *marker_out) {
         marker_out->percent = (uint8_t)fields[PERCENT];
         marker_out->blocker = (uint32_t)fields[BLOCKER];
         marker_out->missing = (uint8_t)min_of(fields[MISSING], (uint64_t)MARKER_NO_MAJORITY);
+    }
+    if (count > STATE && fields[DISK] != 0 &&
+        (fields[STATE] & STATE_STANDING) <= STANDING_TRUSTED) {
+        marker_out->disk = fields[DISK];
+        marker_out->standing = (enum standing)(fields[STATE] & STATE_STANDING);
+        marker_out->is_covered = (fields[STATE] & STATE_COVERED) != 0;
+        marker_out->is_tidy = (fields[STATE] & STATE_TIDY) != 0;
+        marker_out->checks = (uint8_t)(fields[STATE] >> STATE_CHECKS_SHIFT);
     }
     return count > CLEAR && marker_out->instance != 0;
 }

@@ -1,10 +1,12 @@
 /* core/node/stores/store_marker.h - the metadata pair with which a store (henge/transfers.h)
  * introduces itself and reports its progress. Any thread.
  *
- *     henge.store.NN = ROLE NAME INSTANCE DIGEST CLEAR [REPLICAS PERCENT [BLOCKER [MISSING]]]
+ *     henge.store.NN = ROLE NAME INSTANCE DIGEST CLEAR
+ *                      [REPLICAS PERCENT [BLOCKER [MISSING [DISK STATE]]]]
  *
  * The fields are hexadecimal numbers, and struct marker describes them. Releases up to 0.6.0 write
- * only the first five, and ignore the others.
+ * only the first five, and ignore the others. STATE has `standing` in bits 0 to 2, `is_covered` in
+ * bit 3, `is_tidy` in bit 4, and `checks` from bit 8.
  *
  * Markers pace joins, drains and restarts. They are never evidence for a DELETE, because a digest
  * recurs when a ring changes back. */
@@ -16,7 +18,7 @@
 
 enum {
     STORE_LINKS_MAX = 32, /* stores per node */
-    STORE_MARKER_BYTES = 56,
+    STORE_MARKER_BYTES = 80,
     MARKER_NO_MAJORITY = UINT8_MAX /* see `missing` */
 };
 
@@ -24,6 +26,15 @@ enum {
 #define STORE_ARRIVED_KEY "henge.arrived"
 
 struct record;
+
+/* Whether a store with has_quorum_writes may use its data (services/transfers/disk.h). */
+enum standing {
+    STANDING_CHECKING = 0,
+    STANDING_REFUSED,
+    STANDING_DISCARDING,
+    STANDING_CLAIMING,
+    STANDING_TRUSTED
+};
 
 struct marker {
     uint32_t role_id, name_id; /* see store_id_of */
@@ -37,6 +48,12 @@ struct marker {
     /* How many holders are down and in neither ring, but count toward its majority.
      * MARKER_NO_MAJORITY: henge_transfers_sees_majority is false. */
     uint8_t missing;
+
+    uint64_t disk; /* 0: it does not have has_quorum_writes, nor the next fields */
+    enum standing standing;
+    bool is_covered;
+    bool is_tidy;   /* see services/transfers/settled.c */
+    uint8_t checks; /* changes whenever it becomes TRUSTED */
 };
 
 /* The stores of one member, in the order of their keys. */

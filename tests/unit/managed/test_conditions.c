@@ -19,8 +19,8 @@ static void expect_texts(const char *name, struct henge_condition_state *state) 
     *state = (struct henge_condition_state){0};
 }
 
-/* unit/replica/test_conditions.c covers the replica's rules. The transfers have one condition,
- * which unit/transfers/test_old_programs.c raises. */
+/* unit/replica/test_conditions.c covers the replica's rules. The tests in unit/transfers
+ * raise those of the transfers. */
 Test(managed_conditions, every_condition_has_a_rule_a_cause_and_a_remedy) {
     struct fleet *fleet = fleet_settled(3);
     struct henge_topology *topology = fleet->members[0].topology;
@@ -32,7 +32,9 @@ Test(managed_conditions, every_condition_has_a_rule_a_cause_and_a_remedy) {
                   "%s names no service", rule->name);
         cr_expect((rule->service == CONDITION_BY_TOPOLOGY) == (topology_rules[id].holds != NULL),
                   "%s: its row and topology_rules disagree", rule->name);
-        cr_expect((rule->service == CONDITION_BY_TRANSFERS) == (id == CONDITION_HANDOFF_STALLED),
+        cr_expect((rule->service == CONDITION_BY_TRANSFERS) ==
+                      (id == CONDITION_HANDOFF_STALLED || id == CONDITION_HOLDERS_MISSING ||
+                       id == CONDITION_DISK_REFUSED),
                   "%s: the transfers have no such rule", rule->name);
         if (rule->holds != NULL) {
             rule->describe(topology->node, &state);

@@ -9,3 +9,18 @@ henge_unit_test(test_transfers TIER quick SANITIZED long
 henge_unit_test(test_places TIER ci
     SOURCES test_places.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK transfers simulation)
+set(quorum_sources test_quorum_writes.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
+henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transfers simulation)
+
+# With each of these mutants of base/mutant.h, the named case must fail.
+if(HENGE_SANITIZE STREQUAL "")
+    henge_test_program(quorum_mutants ${quorum_sources} ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c)
+    henge_link_mutants(quorum_mutants transfers)
+    target_compile_definitions(quorum_mutants PRIVATE HENGE_MUTANTS=1)
+    target_link_libraries(quorum_mutants PRIVATE simulation PkgConfig::CRITERION)
+    set_target_properties(quorum_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
+    henge_mutant_test(quorum CLAIM_UNCHECKED quorum_writes/a_displaced_member)
+    henge_mutant_test(quorum RETIRED_BEFORE_REFILL quorum_writes/a_removal_alone)
+    henge_mutant_test(quorum RETIRED_DISK_READMITTED quorum_writes/a_retired_disk)
+    henge_mutant_test(quorum SETTLED_IGNORES_HOLDERS quorum_writes/nothing_is_settled)
+endif()

@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 enum { TICK_MS = 20, SAMPLES = 1000 };
@@ -45,6 +46,34 @@ const char *stores_state_file(int host) {
     (void)snprintf(path, sizeof(path), "%s", found.gl_pathv[0]);
     globfree(&found);
     return path;
+}
+
+void stores_wipe(int host) {
+    char pattern[16];
+    (void)snprintf(pattern, sizeof(pattern), "h%d.*", host);
+    glob_t found = find_files(pattern);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        cr_assert_eq(unlink(found.gl_pathv[i]), 0);
+    }
+    globfree(&found);
+}
+
+void stores_copy_files(int host, const char *from, const char *to) {
+    static char bytes[1 << 16];
+    char name[128];
+    (void)snprintf(name, sizeof(name), "%sh%d.*", from, host);
+    glob_t found = find_files(name);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        (void)snprintf(name, sizeof(name), "%s/%s%s", directory, to,
+                       found.gl_pathv[i] + sizeof(directory) + strlen(from));
+        FILE *in = fopen(found.gl_pathv[i], "re");
+        FILE *out = fopen(name, "we");
+        cr_assert(in != NULL && out != NULL);
+        const size_t size = fread(bytes, 1, sizeof(bytes), in);
+        cr_assert(size < sizeof(bytes) && fwrite(bytes, 1, size, out) == size);
+        cr_assert(fclose(in) == 0 && fclose(out) == 0);
+    }
+    globfree(&found);
 }
 
 void stores_end(void) {
@@ -94,21 +123,42 @@ void stores_stop(int host) {
     host_stop(host);
 }
 
-/* Returns whether the fetch has a single source, and that source does not serve it. */
-static bool is_rejected(const struct model_store *store, const struct henge_transfer_event *event) {
+static long host_in_slot(const struct model_store *store, uint32_t slot) {
     struct henge_reader *reader;
     const struct henge_view *view;
     struct henge_member member;
     const long host = (store - stores[0]) / STORES_PER_HOST;
-    if (event->type != HENGE_TRANSFER_FETCH || event->sources_count != 1) {
-        return false;
-    }
     cr_assert_eq(henge_reader_create(hosts[host].node, "sources", &reader), HENGE_OK);
     henge_reader_begin(reader, &view);
-    cr_assert_eq(henge_members_by_slot(view, event->sources[0], &member), HENGE_OK);
+    cr_assert_eq(henge_members_by_slot(view, slot, &member), HENGE_OK);
     const long number = strtol(member.name + 1, NULL, 10);
     henge_reader_end(reader);
     henge_reader_destroy(reader);
+    return number;
+}
+
+static void count_event(struct model_store *store, const struct henge_transfer_event *event) {
+    store->fetches += event->type == HENGE_TRANSFER_FETCH;
+    store->deletes += event->type == HENGE_TRANSFER_DELETE;
+    store->is_drained |= event->type == HENGE_TRANSFER_DRAINED;
+    if (event->type == HENGE_TRANSFER_DELETE && event->after == event->until) {
+        store->discards++;
+        store->fetches_before_discard = store->fetches;
+    }
+    if (event->sources_down > store->sources_down_max) {
+        store->sources_down_max = event->sources_down;
+    }
+    for (uint32_t i = 0; stores_options.has_quorum_writes && i < event->sources_count; i++) {
+        store->sources_seen |= 1U << host_in_slot(store, event->sources[i]);
+    }
+}
+
+/* Returns whether the fetch has a single source, and that source does not serve it. */
+static bool is_rejected(const struct model_store *store, const struct henge_transfer_event *event) {
+    if (event->type != HENGE_TRANSFER_FETCH || event->sources_count != 1) {
+        return false;
+    }
+    const long number = host_in_slot(store, event->sources[0]);
     const struct model_store *source = &stores[number][0];
     return (store->avoids_host_0 && number == 0) ||
            (source->serves_only_complete && source->transfers != NULL &&
@@ -126,14 +176,11 @@ static void run_store(struct model_store *store) {
     const enum henge_status status = henge_transfers_poll(store->transfers, now_ns, &store->due_ns);
     cr_assert(status == HENGE_OK || status == HENGE_NO_MEMORY);
     while (henge_transfers_next(store->transfers, &event) == HENGE_OK) {
-        store->fetches += event.type == HENGE_TRANSFER_FETCH;
-        store->deletes += event.type == HENGE_TRANSFER_DELETE;
-        store->is_drained |= event.type == HENGE_TRANSFER_DRAINED;
-        if (event.sources_down > store->sources_down_max) {
-            store->sources_down_max = event.sources_down;
-        }
+        count_event(store, &event);
         const bool is_stuck = store->is_stuck || is_rejected(store, &event) ||
-                              (store->awaits_dead_sources && event.sources_down > 0);
+                              (store->awaits_dead_sources && event.sources_down > 0) ||
+                              (store->follows_contract && event.sources_down > 0 &&
+                               event.sources_complete < event.sources_needed);
         for (int tries = 0; event.type == HENGE_TRANSFER_FETCH && !is_stuck &&
                             henge_transfers_arrived(store->transfers, event.id) != HENGE_OK;
              tries++) {
@@ -172,6 +219,7 @@ void stores_reset_counts(void) {
     for (int i = 0; i < HOSTS_MAX * STORES_PER_HOST; i++) {
         struct model_store *store = &stores[i / STORES_PER_HOST][i % STORES_PER_HOST];
         store->fetches = store->deletes = store->sources_down_max = 0;
+        store->discards = store->fetches_before_discard = store->sources_seen = 0;
     }
 }
 

@@ -13,9 +13,12 @@ struct model_store {
     bool is_stuck; /* its fetches never arrive */
     bool is_drained;
     bool awaits_dead_sources;  /* fetches with a source that is down never arrive */
+    bool follows_contract;     /* the same, unless enough other sources are complete */
     bool avoids_host_0;        /* fetches that list only h0 never arrive */
     bool serves_only_complete; /* other fetches that list only this store never arrive */
     uint32_t fetches, deletes, sources_down_max;
+    uint32_t discards, fetches_before_discard; /* a discard is a DELETE of all keys */
+    uint32_t sources_seen;                     /* a bit for each host that a FETCH has listed */
 };
 
 extern struct model_store stores[HOSTS_MAX][STORES_PER_HOST];
@@ -38,5 +41,9 @@ void stores_reset_counts(void);
 double stores_complete_share(int host);
 /* Returns the path of the host's only state file. */
 const char *stores_state_file(int host);
+/* Removes the files of a stopped host. */
+void stores_wipe(int host);
+/* Copies them between sets, such as "old-". The host uses the set "". */
+void stores_copy_files(int host, const char *from, const char *to);
 
 #endif

@@ -1,0 +1,305 @@
+/* services/transfers/admission.c - asks the witnesses about this store's disk after a restart or an
+ * absence, and acts on their findings. disk.h has the states.
+ *
+ * One witness is enough to take something away: a range from the claim, or the disk's admission.
+ * It takes a majority to grant either. */
+#include "base/min_max.h"
+#include "membership/rules/majority.h"
+#include "services/transfers/outgoing.h"
+
+#define ASK_NS (250 * NS_PER_MS)
+/* How long a majority waits for the other live witnesses, and then the pause between questions. */
+#define STRAGGLERS_NS (1 * NS_PER_S)
+
+static void set_standing(struct henge_transfers *transfers, enum standing standing) {
+    struct own_disk *disk = &transfers->disk;
+    disk->standing = standing;
+    if (standing == STANDING_TRUSTED) {
+        disk->trusted_generation = transfers->self->generation;
+        disk->checks++;
+    }
+    if (standing != STANDING_CHECKING && standing != STANDING_CLAIMING) {
+        ranges_clear(&disk->claim, &transfers->memory);
+    }
+    transfers->must_publish = transfers->must_replan = true;
+    transfers->save_ns = transfers->idle_until_ns = 0;
+}
+
+/* What the witnesses know about the previous identity no longer applies. */
+static void renew_identity(struct henge_transfers *transfers) {
+    struct own_disk *disk = &transfers->disk;
+    disk->id = max_of(disk->id + 1, transfers->self->generation);
+    disk->is_new = true;
+    set_standing(transfers, STANDING_TRUSTED);
+}
+
+void admission_doubt(struct henge_transfers *transfers) {
+    struct own_disk *disk = &transfers->disk;
+    if (!disk->is_covered || !disk_is_admitted(transfers)) {
+        disk->round = 0;
+        return;
+    }
+    if (!ranges_unite(&disk->claim, &transfers->memory, &transfers->had) ||
+        !ranges_intersect(&disk->claim, &transfers->memory, &transfers->owns[HENGE_RING_CURRENT])) {
+        ranges_clear(&disk->claim, &transfers->memory);
+    }
+    disk->round = 0;
+    disk->ruling = FINDING_NONE;
+    set_standing(transfers, STANDING_CHECKING);
+}
+
+void admission_arrived(struct henge_transfers *transfers) {
+    /* Events are carried out in order, so the deletion is durable. */
+    if (transfers->disk.standing == STANDING_DISCARDING) {
+        renew_identity(transfers);
+    } else if (transfers->disk.is_new) {
+        transfers->disk.is_new = false;
+        transfers->save_ns = 0;
+    }
+}
+
+/* Gives up the data of a retired disk. */
+static void discard(struct henge_transfers *transfers) {
+    struct memory *memory = &transfers->memory;
+    /* Shrinks the set, so a failure only repeats a part of the DELETE. */
+    (void)ranges_intersect(&transfers->stored, memory, &transfers->owned);
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        struct store_peer *peer = transfers->peers.all[i];
+        ranges_clear(&peer->debt, memory);
+        peer_forget_offers(peer, memory);
+        /* The owners know better which former members still hold data. */
+        if (!peer->is_up && !peer_is_in_a_ring(peer) && peer->disk.fate < FATE_EVICTED) {
+            ranges_clear(&peer->holds, memory);
+            witness_adopt(transfers, peer, 0);
+        }
+    }
+    transfers->is_content_restored = false;
+    transfers->disk.must_delete = true;
+    transfers->view_number = 0;
+    set_standing(transfers, STANDING_DISCARDING);
+}
+
+/* --- The check --- */
+
+static bool is_asking(const struct henge_transfers *transfers) {
+    const struct own_disk *disk = &transfers->disk;
+    return disk->standing == STANDING_CHECKING || disk->standing == STANDING_CLAIMING;
+}
+
+/* While the whole cluster is joining, there is only a next ring. */
+static bool is_voter(const struct henge_transfers *transfers, const struct store_peer *peer) {
+    const bool has_owners = henge_ring_members_count(transfers->rings[HENGE_RING_CURRENT]) > 0;
+    return peer->is_in_ring[has_owners ? HENGE_RING_CURRENT : HENGE_RING_NEXT];
+}
+
+static bool is_awaited(const struct henge_transfers *transfers, const struct store_peer *peer) {
+    return peer != transfers->self && is_voter(transfers, peer) && peer_is_paired(peer) &&
+           peer->marker.disk != 0 && peer->disk.finding == FINDING_NONE;
+}
+
+static void ask(struct henge_transfers *transfers, const struct store_peer *peer) {
+    const struct own_disk *disk = &transfers->disk;
+    struct message message;
+    message_start(&message, transfers, peer, STORE_CHECK);
+    message.header.round = disk->round;
+    message.header.serial = peer->disk.heard_from;
+    message_add_range(&message, (struct range){disk->id, disk->trusted_generation});
+    message_flush(&message);
+}
+
+/* Takes the lapses out of the claim. Returns false if the witness cannot vouch for the rest. */
+static bool take_lapses(struct henge_transfers *transfers, const struct store_header *header,
+                        struct bytes_reader *reader) {
+    struct ranges *claim = &transfers->disk.claim;
+    struct store_entry entry;
+    for (uint32_t i = 1; i < header->count && store_entry_get(reader, header->kind, &entry); i++) {
+        if (!ranges_overlap(claim, entry.range) || MUTANT(CLAIM_UNCHECKED)) {
+            continue;
+        }
+        if (header->serial == FINDING_OWNER_STALE) {
+            return false;
+        }
+        if (!ranges_remove(claim, &transfers->memory, entry.range)) {
+            ranges_clear(claim, &transfers->memory);
+        }
+    }
+    return true;
+}
+
+void admission_testimony(struct henge_transfers *transfers, struct store_peer *peer,
+                         const struct store_header *header, struct bytes_reader *reader) {
+    struct own_disk *disk = &transfers->disk;
+    struct store_entry covered;
+    if (!is_asking(transfers) || disk->round == 0 || header->round != disk->round ||
+        header->serial > FINDING_RETIRED || !is_awaited(transfers, peer) || header->count == 0 ||
+        !store_entry_get(reader, header->kind, &covered) ||
+        covered.range.first != peer->disk.heard_from) {
+        return;
+    }
+    enum finding finding = (enum finding)header->serial;
+    if (finding == FINDING_OWNER || finding == FINDING_OWNER_STALE) {
+        finding = take_lapses(transfers, header, reader) ? FINDING_OWNER : FINDING_KNOWN;
+    }
+    if (finding == FINDING_OWNER && covered.range.last < UINT64_MAX) {
+        peer->disk.heard_from = covered.range.last + 1;
+        ask(transfers, peer);
+        return;
+    }
+    peer->disk.finding = finding;
+    disk->ruling = max_of(disk->ruling, finding);
+}
+
+struct ballot {
+    uint32_t voters;
+    uint32_t missing; /* holders outside the ring, in case this member's ring is wrong */
+    uint32_t answered, vouched, awaited;
+    bool has_uncovered; /* a voter */
+};
+
+static struct ballot count_ballot(const struct henge_transfers *transfers) {
+    struct ballot ballot = {.voters = 0};
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        const bool is_self = peer == transfers->self;
+        if (!is_voter(transfers, peer)) {
+            ballot.missing += !is_self && peer_is_missing(peer) && peer->holds.count > 0;
+            continue;
+        }
+        ballot.voters++;
+        ballot.answered += is_self || peer->disk.finding != FINDING_NONE || peer_lacks_option(peer);
+        ballot.vouched += is_self || peer->disk.finding == FINDING_OWNER;
+        ballot.awaited += is_awaited(transfers, peer) && !peer->is_suspect;
+        ballot.has_uncovered |= peer->disk.is_uncovered;
+    }
+    return ballot;
+}
+
+static bool has_quorum(const struct henge_transfers *transfers, const struct ballot *ballot) {
+    const bool is_outsider = !is_voter(transfers, transfers->self);
+    return ballot->voters + ballot->missing == 0 ||
+           is_majority(ballot->answered, ballot->voters + (is_outsider ? 0 : ballot->missing));
+}
+
+static void decide_admission(struct henge_transfers *transfers, const struct ballot *ballot) {
+    const struct own_disk *disk = &transfers->disk;
+    /* A member that has kept its place cannot have been retired. */
+    const bool is_forgotten = disk->ruling == FINDING_UNKNOWN && !disk->is_new &&
+                              !is_voter(transfers, transfers->self) && !ballot->has_uncovered;
+    if (disk->ruling == FINDING_RETIRED && !MUTANT(RETIRED_DISK_READMITTED)) {
+        discard(transfers);
+    } else if (disk->ruling == FINDING_EVICTED || disk->ruling == FINDING_SUPERSEDED ||
+               is_forgotten) {
+        set_standing(transfers, STANDING_REFUSED);
+    } else if (disk->ruling >= FINDING_RETIRING) {
+        renew_identity(transfers);
+    } else if (disk->standing == STANDING_CHECKING) {
+        set_standing(transfers, STANDING_CLAIMING);
+    }
+}
+
+/* Without enough witnesses, the claim stands until more return or the ranges have been refilled. */
+static void decide_claim(struct henge_transfers *transfers, const struct ballot *ballot) {
+    struct own_disk *disk = &transfers->disk;
+    struct memory *memory = &transfers->memory;
+    struct range open;
+    const bool has_place = transfers->self->is_in_ring[HENGE_RING_CURRENT];
+    const bool is_confirmed =
+        has_place && is_majority(ballot->vouched, ballot->voters + ballot->missing);
+    if (disk->ruling == FINDING_ROLLED_BACK || ballot->has_uncovered || !disk->is_covered) {
+        ranges_clear(&disk->claim, memory);
+    }
+    if (is_confirmed &&
+        ranges_intersect(&disk->claim, memory, &transfers->owns[HENGE_RING_CURRENT]) &&
+        ranges_unite(&transfers->had, memory, &disk->claim)) {
+        (void)ranges_subtract(&transfers->stalled, memory, &disk->claim);
+        fetches_cancel_fills(transfers, &disk->claim);
+        transfers->has_new_debts = true;
+    }
+    if (!ranges_find_difference(&disk->claim, &transfers->had, 0, &open) ||
+        (has_place && has_next_ranges(transfers))) {
+        set_standing(transfers, STANDING_TRUSTED);
+    }
+}
+
+static void begin_round(struct henge_transfers *transfers) {
+    transfers->disk.round = ++transfers->clock;
+    transfers->disk.round_ns = transfers->disk.ask_ns = transfers->now_ns;
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        transfers->peers.all[i]->disk.finding = FINDING_NONE;
+        transfers->peers.all[i]->disk.heard_from = 0;
+    }
+}
+
+static void ask_witnesses(struct henge_transfers *transfers, bool is_late) {
+    struct own_disk *disk = &transfers->disk;
+    const struct peer_table *peers = &transfers->peers;
+    /* The start varies, so that silent witnesses cannot fill the queue every time. */
+    const uint64_t start = hash64_pair(disk->id, transfers->now_ns) % peers->count;
+    for (uint32_t i = 0; i < peers->count && transfers->outgoing.count < OUTGOING_MAX; i++) {
+        const struct store_peer *peer = peers->all[(start + i) % peers->count];
+        if (is_awaited(transfers, peer)) {
+            ask(transfers, peer);
+        }
+    }
+    disk->ask_ns = transfers->now_ns + (is_late ? STRAGGLERS_NS : ASK_NS);
+}
+
+static uint64_t check(struct henge_transfers *transfers) {
+    struct own_disk *disk = &transfers->disk;
+    if (disk->round == 0) {
+        begin_round(transfers);
+    }
+    const struct ballot ballot = count_ballot(transfers);
+    const bool is_late = transfers->now_ns - disk->round_ns >= STRAGGLERS_NS;
+    if (!transfers->is_pending && has_quorum(transfers, &ballot) &&
+        (ballot.awaited == 0 || is_late)) {
+        decide_admission(transfers, &ballot);
+        if (disk->standing == STANDING_CLAIMING) {
+            decide_claim(transfers, &ballot);
+        }
+    }
+    if (!disk_is_admitted(transfers) && !is_asking(transfers)) {
+        ranges_clear(&transfers->had, &transfers->memory);
+        fetches_cancel_all(transfers);
+    }
+    if (is_asking(transfers) && disk->ask_ns <= transfers->now_ns) {
+        ask_witnesses(transfers, is_late && disk->standing == STANDING_CLAIMING);
+    }
+    return is_asking(transfers) ? disk->ask_ns : TIME_NEVER;
+}
+
+/* --- Coverage --- */
+
+static void update_coverage(struct henge_transfers *transfers) {
+    struct own_disk *disk = &transfers->disk;
+    const struct peer_table *peers = &transfers->peers;
+    bool is_mixed = transfers->unlisted.count > 0; /* the others cannot see this store's option */
+    bool is_undeclared = false, is_in_debt = false;
+    for (uint32_t i = 0; i < peers->count; i++) {
+        const struct store_peer *peer = peers->all[i];
+        is_mixed |= peer != transfers->self && peer_lacks_option(peer);
+        is_undeclared |= peer_is_in_a_ring(peer) && peer->disk.is_uncovered && peer->disk.id == 0;
+        is_in_debt |= peer_is_in_a_ring(peer) && peer_is_owed(peer);
+    }
+    const bool was_covered = disk->is_covered;
+    const size_t owners = henge_ring_members_count(transfers->rings[HENGE_RING_CURRENT]);
+    if (is_mixed && disk_is_admitted(transfers)) {
+        disk->is_covered = disk->is_covering = false;
+    } else if (!disk->is_covered && !disk->is_covering && !is_undeclared) {
+        for (uint32_t i = 0; i < peers->count; i++) {
+            debts_owe_all(transfers, peers->all[i]);
+        }
+        disk->is_covering = transfers->is_sweeping = true;
+    } else if (disk->is_covering && !is_in_debt && owners > transfers->replicas / 2) {
+        disk->is_covered = true;
+        disk->is_covering = false;
+    }
+    if (disk->is_covered != was_covered) {
+        transfers->save_ns = transfers->view_number = 0;
+    }
+}
+
+uint64_t admission_step(struct henge_transfers *transfers) {
+    update_coverage(transfers);
+    return is_asking(transfers) ? check(transfers) : TIME_NEVER;
+}

@@ -1,0 +1,87 @@
+/* services/transfers/disk.h - the state that has_quorum_writes adds to a store. It belongs to the
+ * thread of the store.
+ *
+ * A name says nothing about data, so each store identifies its *disk*: the generation in which the
+ * data set began. Every store is a *witness* of the other members' disks. It remembers which ranges
+ * each has lost or gained without seeing that itself, and whether the disk still counts. A store
+ * that has restarted or been absent asks the witnesses before it uses its data:
+ *
+ *                 +--> CLAIMING --> TRUSTED     its claim to be complete is confirmed, or given up
+ *     CHECKING ---+--> DISCARDING --> TRUSTED   it was retired: it deletes, and gets a new identity
+ *                 +--> REFUSED                  it was evicted, superseded or forgotten
+ *
+ * The rules apply to *covered* disks only, which hold no acknowledged write that a majority of the
+ * owners has not had. A disk is uncovered if it had data before the option, or has met a store
+ * without it, until it has handed off everything once more. */
+#ifndef SERVICES_TRANSFERS_DISK_H
+#define SERVICES_TRANSFERS_DISK_H
+
+#include "core/node/stores/store_marker.h"
+#include "services/transfers/ranges.h"
+
+/* What has become of a disk. It only advances, and is part of the wire and file formats. */
+enum disk_fate {
+    FATE_HOLDER = 0,
+    FATE_RETIRING, /* this store has confirmed its refill, so another may have retired it */
+    FATE_EVICTED,  /* before the refill */
+    FATE_RETIRED   /* its ranges have been refilled from a quorum */
+};
+
+/* What a witness says about a disk. Part of the wire format. */
+enum finding {
+    FINDING_NONE = 0, /* it has not answered */
+    FINDING_UNKNOWN,
+    FINDING_KNOWN,       /* it cannot say what the disk has owned */
+    FINDING_OWNER,       /* of all its ranges throughout, except for those listed */
+    FINDING_OWNER_STALE, /* the same, but the list may predate the disk's last check */
+    FINDING_ROLLED_BACK, /* the disk has forgotten one of its runs */
+    FINDING_RETIRING,
+    FINDING_SUPERSEDED,
+    FINDING_EVICTED,
+    FINDING_RETIRED
+};
+
+struct peer_disk {
+    /* What this store has witnessed. These fields are saved. */
+    uint64_t id;         /* 0: unknown */
+    uint64_t generation; /* in which it was last seen TRUSTED; 0: `lapsed` is a guess */
+    uint8_t checks;      /* of the marker at that time */
+    enum disk_fate fate;
+    bool is_uncovered;    /* known to be, which includes any store without the option */
+    struct ranges lapsed; /* it may not know that it has not owned these throughout */
+
+    uint64_t watching_ns;     /* since when it has certainly seen the rings for itself */
+    bool saw_lapses;          /* it has been ALIVE and TRUSTED since the first of them */
+    enum finding finding;     /* its answer to this store's check */
+    uint64_t heard_from;      /* the first hash that this answer does not cover yet */
+    uint64_t confirmed_round; /* the last retirement that it has confirmed */
+};
+
+struct own_disk {
+    /* These fields are saved. */
+    uint64_t id; /* 0: the store does not have the option */
+    enum standing standing;
+    uint64_t trusted_generation; /* the last one in which it was TRUSTED */
+    bool is_covered;
+    bool is_new;         /* nothing has arrived under this identity, so nobody may know it */
+    struct ranges claim; /* complete before the restart or absence, and not confirmed since */
+
+    uint8_t checks;      /* completed by this process; wraps around */
+    bool was_absent;     /* set by a scan, and handled later in the same poll */
+    bool is_covering;    /* the debts that will make it covered have been added */
+    bool must_delete;    /* DISCARDING: the application has yet to take the DELETE */
+    enum finding ruling; /* the gravest finding of this check */
+    uint64_t round;      /* of the check; 0: begin another */
+    uint64_t round_ns, ask_ns;
+};
+
+/* The attempt to retire one disk. */
+struct retirement {
+    uint64_t member, disk;
+    uint64_t rings;    /* the fingerprint under which the owners confirm it */
+    uint64_t round;    /* 0: there is no attempt */
+    uint64_t ready_ns; /* since when one could have begun */
+    uint64_t ask_ns;
+};
+
+#endif

@@ -1,0 +1,228 @@
+/* services/transfers/retirement.c - retires the disk of a removed member, once every acknowledged
+ * write that it has is on a majority of the key's new owners.
+ *
+ * Such a write is also on another owner of the last ring that contained the member. That owner owes
+ * the range to each new one, and offers it only when it has stopped accepting the old ring's
+ * writes. And a new owner becomes complete only from a quorum, since the removed member is still a
+ * holder. So the refill is proven when every owner, under the same ring, is complete and has no
+ * debts. Markers cannot show that, because they may be old, so one store asks all of them. */
+#include "base/log.h"
+#include "services/transfers/outgoing.h"
+
+#define ASK_NS (1 * NS_PER_S)
+/* Each candidate gets this long at a time, so that one cannot hold up the others. */
+#define TURN_NS (8 * NS_PER_S)
+/* Stores begin this far apart, so that few of them have to ask. */
+#define STAGGER_NS (500 * NS_PER_MS)
+
+static bool is_candidate(const struct store_peer *peer) {
+    return peer_disk_is_covered(peer) && !peer->is_up && !peer_is_in_a_ring(peer) &&
+           (peer->disk.fate < FATE_EVICTED || !peer->is_out);
+}
+
+static uint64_t rings_of(const struct henge_transfers *transfers) {
+    return hash64_pair(henge_ring_fingerprint(transfers->rings[HENGE_RING_CURRENT]),
+                       henge_ring_fingerprint(transfers->rings[HENGE_RING_NEXT]));
+}
+
+/* Returns whether this store has done its part for all members that have left the ring so far. */
+static bool has_refilled(const struct henge_transfers *transfers) {
+    if (MUTANT(RETIRED_BEFORE_REFILL)) {
+        return true;
+    }
+    /* With fewer owners than replicas, a majority of them may lack a write. */
+    bool is_done =
+        transfers->disk.standing == STANDING_TRUSTED && transfers->disk.is_covered &&
+        transfers->is_quiesced && transfers->may_fetch && sees_majority(transfers) &&
+        henge_ring_members_count(transfers->rings[HENGE_RING_CURRENT]) >= transfers->replicas &&
+        has_next_ranges(transfers);
+    for (uint32_t i = 0; is_done && i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        is_done = peer_is_steady(peer) && !(peer_is_in_a_ring(peer) && peer_is_owed(peer));
+    }
+    return is_done;
+}
+
+/* `round` is that of the retirement which the message confirms, or 0. */
+static void send_fate(struct henge_transfers *transfers, const struct store_peer *to,
+                      struct range member_and_disk, enum disk_fate fate, uint64_t round) {
+    struct message message;
+    message_start(&message, transfers, to, STORE_FATE);
+    message.header.serial = fate;
+    message.header.round = round;
+    message_add_range(&message, member_and_disk);
+    message_flush(&message);
+}
+
+void retirement_share(struct henge_transfers *transfers, const struct store_peer *to,
+                      const struct store_peer *member) {
+    if (peer_disk_is_covered(member)) {
+        send_fate(transfers, to, (struct range){member->id, member->disk.id}, member->disk.fate, 0);
+    }
+}
+
+/* Merges what another store knows about a covered disk. */
+static void learn(struct henge_transfers *transfers, struct store_peer *member, uint64_t disk,
+                  enum disk_fate fate) {
+    if (disk > member->disk.id && !member->is_up && !member->disk.is_uncovered) {
+        witness_adopt(transfers, member, disk);
+    }
+    if (disk == member->disk.id && fate > member->disk.fate && !member->disk.is_uncovered) {
+        member->disk.fate = fate;
+        transfers->must_replan = true;
+        transfers->save_ns = 0;
+    }
+}
+
+void retirement_answer(struct henge_transfers *transfers, const struct store_peer *asker,
+                       const struct store_header *header, const struct store_entry *entry) {
+    struct store_peer *member = peer_table_find(&transfers->peers, entry->member.id);
+    const uint64_t disk = entry->member.generation;
+    if (member == transfers->self || disk == 0) {
+        return;
+    }
+    const bool confirms = header->serial == rings_of(transfers) && has_refilled(transfers) &&
+                          (member == NULL || (!member->is_up && !member->disk.is_uncovered));
+    if (member != NULL) {
+        learn(transfers, member, disk, confirms ? FATE_RETIRING : FATE_HOLDER);
+    }
+    if (member != NULL && member->disk.id > disk) {
+        retirement_share(transfers, asker, member);
+    } else if (confirms) {
+        const enum disk_fate fate = member != NULL ? member->disk.fate : FATE_HOLDER;
+        send_fate(transfers, asker, entry->range, fate, header->round);
+    }
+}
+
+void retirement_take_fate(struct henge_transfers *transfers, struct store_peer *sender,
+                          const struct store_header *header, const struct store_entry *entry) {
+    struct store_peer *member = peer_table_find(&transfers->peers, entry->member.id);
+    const uint64_t disk = entry->member.generation;
+    if (member == NULL || disk == 0 || header->serial > FATE_RETIRED) {
+        return;
+    }
+    if (member != transfers->self) {
+        learn(transfers, member, disk, (enum disk_fate)header->serial);
+        if (header->round != 0 && header->round == transfers->retirement.round) {
+            sender->disk.confirmed_round = header->round;
+        }
+    } else if (disk == transfers->disk.id && header->serial != FATE_HOLDER &&
+               sender->is_in_ring[HENGE_RING_CURRENT] && transfers->disk.is_covered &&
+               transfers->disk.standing == STANDING_TRUSTED) {
+        /* The member has been away without knowing it. */
+        transfers->disk.was_absent = true;
+        transfers->idle_until_ns = 0;
+    }
+}
+
+/* --- Asking --- */
+
+static struct store_peer *choose_candidate(const struct henge_transfers *transfers) {
+    struct store_peer *chosen = NULL;
+    const uint64_t turn = transfers->now_ns / TURN_NS;
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        struct store_peer *peer = transfers->peers.all[i];
+        if (is_candidate(peer) &&
+            (chosen == NULL || hash64_pair(peer->id, turn) < hash64_pair(chosen->id, turn))) {
+            chosen = peer;
+        }
+    }
+    return chosen;
+}
+
+static bool is_owner(const struct henge_transfers *transfers, const struct store_peer *peer) {
+    return peer != transfers->self && peer_is_in_a_ring(peer);
+}
+
+static void retire(struct henge_transfers *transfers, struct store_peer *member) {
+    struct message message;
+    if (member->disk.fate != FATE_EVICTED) {
+        learn(transfers, member, member->disk.id, FATE_RETIRED);
+    }
+    roster_mark_out(transfers, member);
+    log_write(transfers->env->log, HENGE_LOG_INFO,
+              "%s: %s is no longer a holder, because its ranges have been refilled from a quorum",
+              transfers->self->name, member->name);
+    /* Stores that miss this ask for it, or retire the disk themselves. */
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        if (is_owner(transfers, peer) && peer_is_paired(peer)) {
+            retirement_share(transfers, peer, member);
+            message_start(&message, transfers, peer, STORE_OUT);
+            message_add_range(&message, (struct range){member->id, member->generation});
+            message_flush(&message);
+        }
+    }
+}
+
+/* Asks the owners that have not confirmed, if that is due. Returns how many there are. */
+static uint32_t ask_owners(struct henge_transfers *transfers, bool is_due) {
+    const struct retirement *attempt = &transfers->retirement;
+    struct message message;
+    uint32_t awaited = 0;
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        if (!is_owner(transfers, peer) || peer->disk.confirmed_round == attempt->round) {
+            continue;
+        }
+        awaited++;
+        if (is_due && peer_is_paired(peer) && transfers->outgoing.count < OUTGOING_MAX) {
+            message_start(&message, transfers, peer, STORE_REFILLED);
+            message.header.serial = attempt->rings;
+            message.header.round = attempt->round;
+            message_add_range(&message, (struct range){attempt->member, attempt->disk});
+            message_flush(&message);
+        }
+    }
+    return awaited;
+}
+
+static bool is_worth_asking(const struct henge_transfers *transfers) {
+    bool is_worth = has_refilled(transfers) && peer_is_in_a_ring(transfers->self);
+    for (uint32_t i = 0; is_worth && i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        is_worth = !is_owner(transfers, peer) || MUTANT(RETIRED_BEFORE_REFILL) ||
+                   (!peer->is_behind && peer->marker.is_covered);
+    }
+    return is_worth;
+}
+
+/* A member that returns from a partition may not know that it has been away. */
+static void notify_returned(struct henge_transfers *transfers) {
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        if (peer->disk.fate != FATE_HOLDER && peer_is_paired(peer) &&
+            peer->marker.disk == peer->disk.id && peer->marker.standing == STANDING_TRUSTED) {
+            retirement_share(transfers, peer, peer);
+        }
+    }
+}
+
+void retirement_step(struct henge_transfers *transfers) {
+    struct retirement *attempt = &transfers->retirement;
+    const bool is_due = attempt->ask_ns <= transfers->now_ns;
+    if (is_due) {
+        attempt->ask_ns = transfers->now_ns + ASK_NS;
+        notify_returned(transfers);
+    }
+    struct store_peer *member = choose_candidate(transfers);
+    if (member == NULL || !is_worth_asking(transfers)) {
+        attempt->round = 0;
+        attempt->ready_ns = transfers->now_ns;
+        return;
+    }
+    const size_t owners = henge_ring_members_count(transfers->rings[HENGE_RING_NEXT]);
+    if (transfers->now_ns - attempt->ready_ns < transfers->self->id % owners * STAGGER_NS) {
+        return;
+    }
+    if (attempt->round == 0 || attempt->member != member->id || attempt->disk != member->disk.id ||
+        attempt->rings != rings_of(transfers)) {
+        attempt->member = member->id;
+        attempt->disk = member->disk.id;
+        attempt->rings = rings_of(transfers);
+        attempt->round = ++transfers->clock;
+    }
+    if (ask_owners(transfers, is_due) == 0) {
+        retire(transfers, member);
+    }
+}

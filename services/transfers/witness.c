@@ -1,0 +1,142 @@
+/* services/transfers/witness.c - remembers the other members' disks, and testifies about them.
+ *
+ * A member that is down cannot see that it loses a range and regains it, and its name and the ring
+ * look the same afterwards. So every store records such *lapses* for the others. Members serve only
+ * with a majority, so a majority has seen each ring under which writes were acknowledged, and every
+ * other majority includes one of these witnesses. */
+#include "base/min_max.h"
+#include "services/transfers/outgoing.h"
+
+/* A member that stays ALIVE for this long has seen the ring, or has learned of its absence. */
+#define WATCHED_NS (30 * NS_PER_S)
+
+enum { ENTRY_BYTES = 16, HEADER_BYTES = 32 };
+
+static bool is_watching(const struct store_peer *peer) {
+    return peer_is_paired(peer) && !peer->is_suspect && peer->marker.disk == peer->disk.id &&
+           peer->marker.standing == STANDING_TRUSTED;
+}
+
+bool witness_move(struct henge_transfers *transfers, struct store_peer *peer, struct range range,
+                  bool is_loss) {
+    /* A loss always counts, because the member may have crashed a moment ago. */
+    if (peer->disk.id == 0 || (!is_loss && is_watching(peer))) {
+        return true;
+    }
+    peer->disk.watching_ns = transfers->now_ns;
+    peer->disk.saw_lapses =
+        is_watching(peer) && (peer->disk.saw_lapses || peer->disk.lapsed.count == 0);
+    return ranges_add(&peer->disk.lapsed, &transfers->memory, range);
+}
+
+void witness_abstain(struct henge_transfers *transfers, struct store_peer *peer) {
+    ranges_clear(&peer->disk.lapsed, &transfers->memory);
+    peer->disk.generation = 0;
+    peer->disk.watching_ns = transfers->now_ns;
+    transfers->save_ns = 0;
+}
+
+void witness_adopt(struct henge_transfers *transfers, struct store_peer *peer, uint64_t disk) {
+    peer->disk.id = disk;
+    peer->disk.fate = FATE_HOLDER;
+    witness_abstain(transfers, peer);
+}
+
+static void forgive(struct henge_transfers *transfers, struct store_peer *peer) {
+    ranges_clear(&peer->disk.lapsed, &transfers->memory);
+    peer->disk.generation = peer->generation;
+    peer->disk.checks = peer->marker.checks;
+    transfers->save_ns = 0;
+}
+
+void witness_marker(struct henge_transfers *transfers, struct store_peer *peer,
+                    bool is_new_record) {
+    const struct marker *marker = &peer->marker;
+    struct peer_disk *disk = &peer->disk;
+    if (transfers->disk.id == 0 || (marker->instance == 0 && !(peer->is_legacy && peer->is_up))) {
+        return;
+    }
+    /* A disk that has not been accepted does not replace the one that the cluster has used. */
+    if (marker->disk != 0 && marker->standing < STANDING_CLAIMING && marker->disk != disk->id) {
+        return;
+    }
+    if (marker->disk != disk->id) {
+        if (!peer->is_up && marker->disk < disk->id) {
+            return; /* the record of an earlier process */
+        }
+        witness_adopt(transfers, peer, marker->disk);
+    }
+    if (disk->is_uncovered == marker->is_covered) {
+        disk->is_uncovered = !marker->is_covered;
+        transfers->save_ns = 0;
+    }
+    if (disk->is_uncovered && peer->is_up) {
+        disk->fate = FATE_HOLDER;
+    }
+    /* Either a check has taken account of the lapses, or it has caught up with them by itself. */
+    const bool has_checked = disk->generation != peer->generation || disk->checks != marker->checks;
+    const bool has_caught_up = disk->lapsed.count > 0 && disk->saw_lapses && is_new_record &&
+                               marker->digest == peer_digest(peer);
+    if (disk->id != 0 && is_watching(peer) && (has_checked || has_caught_up)) {
+        forgive(transfers, peer);
+    }
+}
+
+void witness_step(struct henge_transfers *transfers) {
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        struct store_peer *peer = transfers->peers.all[i];
+        if (peer->disk.id == 0 || !is_watching(peer)) {
+            peer->disk.watching_ns = transfers->now_ns;
+            peer->disk.saw_lapses = false;
+        } else if ((peer->disk.lapsed.count > 0 || peer->disk.generation != peer->generation) &&
+                   transfers->now_ns - peer->disk.watching_ns >= WATCHED_NS) {
+            forgive(transfers, peer);
+        }
+    }
+}
+
+static enum finding finding_of(const struct henge_transfers *transfers,
+                               const struct store_peer *peer, uint64_t id,
+                               uint64_t trusted_generation) {
+    static const enum finding by_fate[] = {[FATE_RETIRING] = FINDING_RETIRING,
+                                           [FATE_EVICTED] = FINDING_EVICTED,
+                                           [FATE_RETIRED] = FINDING_RETIRED};
+    const struct peer_disk *disk = &peer->disk;
+    if (disk->id != id) {
+        return disk->id > id ? FINDING_SUPERSEDED : FINDING_UNKNOWN;
+    }
+    if (disk->is_uncovered) {
+        return FINDING_KNOWN;
+    }
+    if (disk->fate != FATE_HOLDER) {
+        return by_fate[disk->fate];
+    }
+    if (disk->generation == 0 || !transfers->disk.is_covered) {
+        return FINDING_KNOWN;
+    }
+    if (disk->generation > trusted_generation) {
+        return FINDING_ROLLED_BACK;
+    }
+    return disk->generation < trusted_generation ? FINDING_OWNER_STALE : FINDING_OWNER;
+}
+
+void witness_testify(struct henge_transfers *transfers, const struct store_peer *peer,
+                     const struct store_header *header, const struct store_entry *entry) {
+    const struct ranges *lapsed = &peer->disk.lapsed;
+    const uint64_t from = header->serial;
+    const size_t bytes =
+        min_of(store_datagram_bytes_max(transfers->node), (size_t)STORE_MESSAGE_BYTES_MAX);
+    const uint32_t capacity = (uint32_t)((bytes - HEADER_BYTES) / ENTRY_BYTES - 1);
+    const uint32_t first = ranges_search(lapsed, from);
+    const uint32_t end = min_of(lapsed->count, first + capacity);
+    struct message reply;
+    message_start(&reply, transfers, peer, STORE_TESTIMONY);
+    reply.header.round = header->round;
+    reply.header.serial = finding_of(transfers, peer, entry->member.id, entry->member.generation);
+    message_add_range(
+        &reply, (struct range){from, end < lapsed->count ? lapsed->all[end - 1].last : UINT64_MAX});
+    for (uint32_t i = first; i < end; i++) {
+        message_add_range(&reply, lapsed->all[i]);
+    }
+    message_flush(&reply);
+}
