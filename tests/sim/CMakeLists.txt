@@ -46,3 +46,5 @@ henge_sim_test(sim_history_command TIER ci SANITIZED long
 henge_unit_test(test_history_store TIER quick SOURCES test_history_store.c LINK sim_history)
 henge_sim_test(sim_store_histories TIER ci SANITIZED long
     PROGRAM henge_sim ARGUMENTS --history --store --seeds 20)
+henge_sim_test(sim_quorum_histories_some TIER ci SANITIZED long
+    PROGRAM henge_sim ARGUMENTS --history --store --quorum some --seeds 5)

@@ -17,6 +17,9 @@ expect 2 'store requires --history' "$sim" --store
 expect 2 'needs at least 3 nodes' "$sim" --history --store --nodes 2
 expect 2 'needs ring.policy = storage' "$sim" --history --store --set ring.policy=cache
 expect 2 'choose one of: empty-disks' "$sim" --history --store --scenario new-names
+expect 2 'quorum requires --history --store' "$sim" --history --quorum all
+expect 2 'must be all, some or none' "$sim" --history --store --quorum most
+expect 2 'choose one of: restart-in-outage' "$sim" --history --store --quorum all --scenario new-zone
 
 # These only compare runs, so a wrong state is no failure.
 history() {
@@ -48,4 +51,13 @@ expect 0 'was removed' "$sim" --history --store --scenario removed-member
 expect 1 'empty_owner' "$sim" --history --store --scenario removed-member --set ring.await_data=no
 said=$(diff <("$sim" --history --store --seeds 2 --json | tail -1) \
     <("$sim" --history --store --seed 2 --json)) || fail "a seed with a store is not one history"
+
+# Unless its members declare their quorum, a quorum store fails in these ways.
+undeclared() {
+    "$sim" --history --store --quorum none --scenario "$1" --seeds "$2"
+}
+expect 1 'key_unreadable' undeclared restart-in-outage 3
+expect 1 'key_unreadable' undeclared replaced-long-ago 1
+expect 1 'majority_differs' undeclared many-replacements 1
+expect 1 'key_revived' undeclared evicted-disk 8
 finish

@@ -63,7 +63,7 @@ Test(history_store, a_rollout_onto_empty_disks_without_the_gate_loses_writes) {
 
 Test(history_store, a_write_on_one_replica_is_a_stale_read) {
     found(3);
-    engine_of(servers[0])->values[7] = engine_of(servers[1])->values[7] = 0;
+    engine_of(servers[0])->rows[7] = engine_of(servers[1])->rows[7] = (struct row){0};
     store_review(&store);
     finish_with(1U << FINDING_STALE_READ);
 }

@@ -2,6 +2,7 @@
 #ifndef TOOLS_SIM_COMMAND_H
 #define TOOLS_SIM_COMMAND_H
 
+#include "tools/sim/history/cluster/declarers.h"
 #include "tools/sim/scenario/scenario.h"
 
 /* And SIM_EXIT_ERROR (sim.h). */
@@ -19,6 +20,7 @@ struct command {
     const char *scenario, *timeline;
     bool is_swarm, is_settling, is_unchecked, is_json, is_showing;
     bool is_history, has_store, has_logs;
+    enum declarers declarers; /* --quorum */
     /* --set and --var, in command. */
     struct command_pair {
         const char *text; /* NAME=VALUE */

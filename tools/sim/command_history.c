@@ -31,6 +31,11 @@ static void totals_add(struct totals *totals, uint64_t seed, const struct histor
     totals->store.reads += result->store.reads;
     totals->store.stops += result->store.stops;
     totals->store.refusals += result->store.refusals;
+    totals->store.deletes += result->store.deletes;
+    totals->store.collections += result->store.collections;
+    totals->store.old_disks += result->store.old_disks;
+    totals->store.refused_disks += result->store.refused_disks;
+    totals->store.cut_deletes += result->store.cut_deletes;
     totals->duration_ns += result->duration_ns;
     totals->longest_ns = time_later(totals->longest_ns, result->duration_ns);
     for (enum finding kind = 0; kind < FINDING_KINDS; kind++) {
@@ -56,6 +61,12 @@ static void totals_print(const struct totals *totals) {
             "%" PRIu64 " acknowledged writes, %" PRIu64 " quorum reads; ok-to-stop allowed %" PRIu64
             " stops, and refused %" PRIu64 " times\n",
             totals->store.writes, totals->store.reads, totals->store.stops, totals->store.refusals);
+    }
+    if (totals->store.deletes > 0) {
+        printf("%" PRIu64 " acknowledged deletes, %" PRIu64 " collections of tombstones; %" PRIu64
+               " old disks booted, %" PRIu64 " were refused, %" PRIu64 " crashed while deleting\n",
+               totals->store.deletes, totals->store.collections, totals->store.old_disks,
+               totals->store.refused_disks, totals->store.cut_deletes);
     }
     if (totals->failed > 0) {
         printf("\n%-16s %9s %9s %9s\n", "wrong state", "histories", "as first", "seed");
@@ -106,7 +117,9 @@ static void print_result(const struct command *command, uint64_t seed,
 }
 
 static const struct script *find_script(const struct command *command) {
-    const struct script *scripts = command->has_store ? directed_store_scripts : directed_scripts;
+    const struct script *scripts = command->declarers != NO_QUORUM_STORE ? directed_quorum_scripts
+                                   : command->has_store                  ? directed_store_scripts
+                                                                         : directed_scripts;
     const char *name = command->scenario;
     for (const struct script *script = scripts; script->name != NULL; script++) {
         if (strcmp(script->name, name) == 0) {
@@ -127,6 +140,7 @@ int command_run_histories(const struct command *command) {
     struct history_result result;
     struct history_options options = {
         .has_store = command->has_store,
+        .declarers = command->declarers,
         .members = command->nodes,
         .duration_ns = command->duration_ns,
         .settings = settings,

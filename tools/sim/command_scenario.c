@@ -175,6 +175,9 @@ char *command_replay(const struct command *command, uint64_t seed) {
     fputs(command->is_swarm ? " --swarm" : "", out);
     fputs(command->is_history ? " --history" : "", out);
     fputs(command->has_store ? " --store" : "", out);
+    if (command->declarers != NO_QUORUM_STORE) {
+        put_option(out, "quorum", declarers_name(command->declarers));
+    }
     fputs(command->is_settling ? " --settle" : "", out);
     fputs(command->is_unchecked ? " --no-checks" : "", out);
     for (size_t i = 0; i < command->pairs_count; i++) {

@@ -26,6 +26,7 @@ enum {
     OPTION_NO_CHECKS,
     OPTION_HISTORY,
     OPTION_STORE,
+    OPTION_QUORUM,
     OPTION_LOGS
 };
 
@@ -50,6 +51,10 @@ static const struct argp_option options[] = {
     {"store", OPTION_STORE, NULL, 0,
      "With --history, store data on the members, and require that an operator who obeys ok-to-stop "
      "loses no write and no quorum",
+     0},
+    {"quorum", OPTION_QUORUM, "all|some|none", 0,
+     "With --store, add deletes and overlapping faults, and declare the store's quorum to the "
+     "transfers on these members",
      0},
     {"logs", OPTION_LOGS, NULL, 0, "With --history, also print the nodes' logs", 0},
     {"settle", OPTION_SETTLE, NULL, 0,
@@ -134,6 +139,16 @@ static void parse_duration(struct argp_state *state, struct command *command,
     }
 }
 
+static enum declarers parse_declarers(struct argp_state *state, const char *argument) {
+    for (enum declarers declarers = DECLARERS_NONE; declarers <= DECLARERS_ALL; declarers++) {
+        if (strcmp(argument, declarers_name(declarers)) == 0) {
+            return declarers;
+        }
+    }
+    argp_error(state, "--quorum must be all, some or none, not \"%s\"", argument);
+    return NO_QUORUM_STORE;
+}
+
 static bool parse_flag(struct command *command, int key) {
     switch (key) {
     case OPTION_SWARM:
@@ -188,6 +203,9 @@ static void check_options(struct argp_state *state, const struct command *comman
     } else if (command->has_logs || command->has_store) {
         argp_error(state, "%s requires --history", command->has_logs ? "--logs" : "--store");
     }
+    if (command->declarers != NO_QUORUM_STORE && !command->has_store) {
+        argp_error(state, "--quorum requires --history --store");
+    }
     if (command->is_swarm && command->scenario != NULL) {
         argp_error(state, "--swarm generates its own scenario and cannot be combined with "
                           "--scenario");
@@ -232,6 +250,9 @@ static error_t parse(int key, char *argument, struct argp_state *state) {
         return 0;
     case OPTION_SCENARIO:
         command->scenario = argument;
+        return 0;
+    case OPTION_QUORUM:
+        command->declarers = parse_declarers(state, argument);
         return 0;
     case OPTION_SEEDS:
         command->fixed |= SCENARIO_FIXED_SEED;

@@ -21,16 +21,10 @@ static void drained_host(struct cluster *cluster) {
     procedure_cancel_join(cluster);
 }
 
-#define STORE(count)                                                                               \
-    {                                                                                              \
-        .members[ROLE_PLAIN] = (count), .period_ms = 1000, .seeds = MACHINE_SEEDS_MAX,             \
-        .is_storage = true, .has_data_dirs = true, .has_store = true                               \
-    }
-
 const struct script directed_store_scripts[] = {
-    {"empty-disks", STORE(5), empty_disks},
-    {"stale-process", STORE(5), procedure_replace_partitioned},
-    {"new-zone", STORE(12), new_zone},
-    {"drained-host", STORE(4), drained_host},
-    {"removed-member", STORE(6), procedure_return_removed},
+    {"empty-disks", STORE_SHAPE(5), empty_disks},
+    {"stale-process", STORE_SHAPE(5), procedure_replace_partitioned},
+    {"new-zone", STORE_SHAPE(12), new_zone},
+    {"drained-host", STORE_SHAPE(4), drained_host},
+    {"removed-member", STORE_SHAPE(6), procedure_return_removed},
     {0}};

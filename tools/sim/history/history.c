@@ -5,6 +5,8 @@
 #include "tools/sim/history/operator/choices.h"
 #include "tools/sim/history/operator/episodes.h"
 #include "tools/sim/history/settings.h"
+#include "tools/sim/history/store/growth.h"
+#include "tools/sim/history/store/outages.h"
 #include "tools/sim/history/store/procedures.h"
 
 enum {
@@ -63,12 +65,18 @@ static void run_plain(struct cluster *cluster, const struct history_options *opt
 static void run_with_store(struct store *store, const struct history_options *options,
                            uint64_t end_ns) {
     struct cluster *cluster = store->cluster;
+    void (*const draw)(struct cluster *) =
+        options->declarers != NO_QUORUM_STORE ? outage_run_any : procedure_run_any;
+    /* A script also shows what goes wrong without the option. */
+    store->is_strict |= options->script != NULL && options->declarers == DECLARERS_NONE;
     store_found(store);
+    growth_measure(store);
     while (cluster->findings.mask == 0) {
-        (options->script != NULL ? options->script->run : procedure_run_any)(cluster);
+        (options->script != NULL ? options->script->run : draw)(cluster);
         store_review(store);
         if (options->script != NULL || !goes_on(cluster, options, end_ns) ||
             !store_has_capacity(store)) {
+            growth_judge(store);
             return;
         }
     }
@@ -76,11 +84,13 @@ static void run_with_store(struct store *store, const struct history_options *op
 
 static struct cluster_shape shape_of(const struct history_options *options,
                                      uint64_t *duration_ns_out) {
-    if (options->script != NULL) {
-        return options->script->shape;
-    }
-    return (options->has_store ? random_store_shape : random_shape)(options->seed, options->members,
-                                                                    duration_ns_out);
+    struct cluster_shape shape = options->script != NULL
+                                     ? options->script->shape
+                                     : (options->has_store ? random_store_shape : random_shape)(
+                                           options->seed, options->members, duration_ns_out);
+    shape.declarers = options->declarers;
+    *duration_ns_out *= options->declarers != NO_QUORUM_STORE ? 2 : 1;
+    return shape;
 }
 
 bool history_run(const struct history_options *options, struct history_result *result_out) {

@@ -18,6 +18,7 @@ struct history_options {
     uint64_t seed;
     const struct script *script; /* NULL: the history is drawn from the seed */
     bool has_store;              /* of a drawn history */
+    enum declarers declarers;    /* of that store, or of a script's quorum store */
     uint32_t members;            /* of a drawn history; 0: drawn too */
     uint64_t duration_ns;        /* likewise */
     const char *const *settings; /* "KEY=VALUE" for every node, after the history's own */

@@ -107,6 +107,12 @@ void act_back_up(struct cluster *cluster, struct server *server) {
     server->has_backup = true;
 }
 
+void act_restore(struct server *server) {
+    char path[BACKUP_PATH_BYTES];
+    directory_copy(backup_of(server, path), server->machine.data_dir);
+    server->kept_keys = 0;
+}
+
 void act_start(struct cluster *cluster, struct server *server, enum disk disk) {
     static const char *const texts[] = {[DISK_KEPT] = "",
                                         [DISK_MOVED] = " at a new address",
@@ -114,14 +120,14 @@ void act_start(struct cluster *cluster, struct server *server, enum disk disk) {
                                         [DISK_NEW] = " on a new machine",
                                         [DISK_RESTORED] = " from its backup"};
     struct machine *machine = &server->machine;
-    char path[BACKUP_PATH_BYTES];
     cluster_note(cluster, "  start %s%s%s", machine->name, texts[disk],
                  machine->side != 0 ? " on the far side" : "");
     if (disk == DISK_MOVED || disk == DISK_NEW) {
         machine_connect(&cluster->fleet, machine);
     }
+    server->kept_keys = disk == DISK_KEPT || disk == DISK_MOVED ? server->kept_keys : 0;
     if (disk == DISK_RESTORED) {
-        directory_copy(backup_of(server, path), machine->data_dir);
+        act_restore(server);
     } else if ((disk == DISK_WIPED || disk == DISK_NEW) && cluster->shape.has_data_dirs) {
         directory_clear(machine->data_dir);
     }

@@ -36,6 +36,8 @@ void act_retire(struct cluster *cluster, struct server *server, enum stop stop);
 /* The member is away until it is started again. */
 void act_crash(struct cluster *cluster, struct server *server, enum stop stop);
 void act_back_up(struct cluster *cluster, struct server *server);
+/* Replaces the files of a stopped server with those of act_back_up. */
+void act_restore(struct server *server);
 /* Runs another cluster of this size for a while, shuts it down, and starts one of its machines in
  * this cluster, with its data directory. */
 void act_import(struct cluster *cluster, enum role role, uint32_t size, bool has_dead_member);

@@ -54,6 +54,10 @@ void cluster_configure(const struct cluster_shape *shape, struct henge_config *c
     if (shape->has_store) {
         set_text(config, "ring.await_data", "yes");
     }
+    if (shape->declarers != NO_QUORUM_STORE) {
+        set_number(config, "ring.removal_delay_ms", QUORUM_REMOVAL_DELAY_PERIODS * period_ms);
+        set_number(config, "tombstone.hours", 1);
+    }
     if (shape->forgets_dead) {
         set_number(config, "ring.forget_dead_ms", FORGET_PERIODS * period_ms);
     }

@@ -8,6 +8,7 @@
 #define TOOLS_SIM_HISTORY_CLUSTER_CLUSTER_H
 
 #include "base/random.h"
+#include "tools/sim/history/cluster/declarers.h"
 #include "tools/sim/history/cluster/findings.h"
 #include "tools/sim/history/fleet/directories.h"
 #include "tools/sim/history/fleet/fleet.h"
@@ -20,7 +21,8 @@ enum {
     REMOVAL_DELAY_PERIODS = 100,
     DEAD_SHOWN_PERIODS = 60,
     DEAD_WARNING_PERIODS = 60,
-    FORGET_PERIODS = 200
+    FORGET_PERIODS = 200,
+    QUORUM_REMOVAL_DELAY_PERIODS = 40 /* shorter, because those histories wait for many removals */
 };
 
 enum role { ROLE_PLAIN, ROLE_DB, ROLE_WEB, ROLE_ROUTER, ROLES };
@@ -41,6 +43,11 @@ struct server {
     bool has_backup;
     bool may_lack_vote;  /* it has joined since the last majority that is known for certain */
     bool may_be_dropped; /* it is dead, and needs no further substitute to stop counting */
+    bool
+        was_refilled; /* with a store: it was removed and its ranges refilled, without an eviction */
+    /* With a store, as bits: the keys that it owns for the majority, and those of which its disk
+     * has had a complete copy, and has been an owner ever since. */
+    uint64_t owned_keys, kept_keys;
 };
 
 struct cluster_shape {
@@ -50,8 +57,9 @@ struct cluster_shape {
     uint32_t period_ms;
     bool is_storage;
     bool has_data_dirs;
-    bool forgets_dead; /* ring.forget_dead_ms */
-    bool has_store;    /* the members store data: see store/store.h */
+    bool forgets_dead;        /* ring.forget_dead_ms */
+    bool has_store;           /* the members store data: see store/store.h */
+    enum declarers declarers; /* a quorum store also deletes keys, and suffers outages */
 };
 
 struct cluster {

@@ -23,4 +23,9 @@ const struct finding_kind finding_kinds[FINDING_KINDS] = {
     [FINDING_KEYS_MOVED] = {"keys_moved", "a restart has changed the owners of a key"},
     [FINDING_EMPTY_OWNER] = {"empty_owner", "a member has gained a place without its data"},
     [FINDING_WRONG_SURVIVOR] = {"wrong_survivor", "a replacement has not kept its name"},
+    [FINDING_KEY_REVIVED] = {"key_revived", "a deleted key has come back"},
+    [FINDING_KEY_UNREADABLE] = {"key_unreadable", "a quorum of intact owners cannot be read"},
+    [FINDING_MAJORITIES_DIFFER] = {"majority_differs",
+                                   "only one of a node and its store has a majority"},
+    [FINDING_WRONG_REFUSAL] = {"wrong_refusal", "a disk was refused needlessly, or was altered"},
 };

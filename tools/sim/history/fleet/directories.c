@@ -69,19 +69,35 @@ void directory_copy(const char *from, const char *to) {
     closedir(directory);
 }
 
+static size_t file_bytes(DIR *directory, const char *name) {
+    struct stat status;
+    require(fstatat(dirfd(directory), name, &status, 0) == 0, name);
+    return (size_t)status.st_size;
+}
+
 size_t directory_largest_file(const char *path, const char *except, char *name_out,
                               size_t name_bytes) {
     size_t largest = 0;
     DIR *directory = opendir(path);
     require(directory != NULL, path);
     for (const char *name; (name = next_file(directory)) != NULL;) {
-        struct stat status;
-        require(fstatat(dirfd(directory), name, &status, 0) == 0, path);
-        if (strstr(name, except) == NULL && (size_t)status.st_size > largest) {
-            largest = (size_t)status.st_size;
+        const size_t bytes = file_bytes(directory, name);
+        if (strstr(name, except) == NULL && bytes > largest) {
+            largest = bytes;
             snprintf(name_out, name_bytes, "%s", name);
         }
     }
     closedir(directory);
     return largest;
+}
+
+size_t directory_bytes(const char *path, const char *part) {
+    size_t bytes = 0;
+    DIR *directory = opendir(path);
+    require(directory != NULL, path);
+    for (const char *name; (name = next_file(directory)) != NULL;) {
+        bytes += strstr(name, part) != NULL ? file_bytes(directory, name) : 0;
+    }
+    closedir(directory);
+    return bytes;
 }

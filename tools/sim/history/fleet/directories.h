@@ -17,5 +17,7 @@ void directory_remove(const char *path);
 /* Returns the size of the largest file without `except` in its name, and stores that name. */
 size_t directory_largest_file(const char *path, const char *except, char *name_out,
                               size_t name_bytes);
+/* Returns the total size of the files with `part` in their names. */
+size_t directory_bytes(const char *path, const char *part);
 
 #endif

@@ -4,6 +4,7 @@
 #include "core/runtime/runtime_internal.h"
 #include "membership/membership.h"
 #include "membership/state/owner_list.h"
+#include "services/transfers/transfers_internal.h"
 
 static const struct membership *membership_of(const struct henge_node *node) {
     return node->gossip->membership;
@@ -39,6 +40,11 @@ bool inspect_is_alive(const struct henge_node *node, const char *name) {
     return slot != NO_SLOT && membership_member(membership_of(node), slot)->status == HENGE_ALIVE;
 }
 
+bool inspect_is_live(const struct henge_node *node, const char *name) {
+    const uint32_t slot = membership_find(membership_of(node), hash64_text(name));
+    return slot != NO_SLOT && membership_member(membership_of(node), slot)->status < HENGE_DEAD;
+}
+
 struct node_sizes inspect_sizes(const struct henge_node *node) {
     const struct membership *membership = membership_of(node);
     struct node_sizes sizes = {.missing =
@@ -54,6 +60,10 @@ struct node_sizes inspect_sizes(const struct henge_node *node) {
 bool inspect_is_removal_too_costly(const struct henge_node *node) {
     const enum removal_limit limit = membership_removal_limit(membership_of(node));
     return limit == REMOVAL_OVERLOAD || limit == REMOVAL_TOO_FEW_OWNERS;
+}
+
+uint32_t inspect_missing_holders(const struct henge_transfers *transfers) {
+    return transfers->holders_missing;
 }
 
 bool inspect_has_left(const struct henge_node *node) {

@@ -4,6 +4,7 @@
 #define TOOLS_SIM_HISTORY_FLEET_INSPECTION_H
 
 #include "henge/henge.h"
+#include "henge/transfers.h"
 
 /* What a node's list of owners says about one member. */
 enum listing {
@@ -21,9 +22,13 @@ struct node_sizes {
 
 enum listing inspect_listing(const struct henge_node *node, const char *name);
 bool inspect_is_alive(const struct henge_node *node, const char *name);
+/* Whether the member is ALIVE or SUSPECT. */
+bool inspect_is_live(const struct henge_node *node, const char *name);
 struct node_sizes inspect_sizes(const struct henge_node *node);
 /* Whether a dead owner stays in the ring because the others could not bear its load. */
 bool inspect_is_removal_too_costly(const struct henge_node *node);
+/* The holders that are down, and in neither ring. */
+uint32_t inspect_missing_holders(const struct henge_transfers *transfers);
 bool inspect_has_left(const struct henge_node *node);
 /* Changes whenever NAME.owners has to be written. */
 uint64_t inspect_saved_digest(const struct henge_node *node);

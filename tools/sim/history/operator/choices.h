@@ -27,4 +27,27 @@ static inline void shuffle(struct random *random, struct servers *servers) {
     }
 }
 
+static inline struct server *any_member(struct cluster *cluster) {
+    const struct servers side = cluster_side(cluster, 0);
+    return any_of(&cluster->random, &side);
+}
+
+static inline void drop(struct servers *servers, const struct server *server) {
+    for (uint32_t i = 0; i < servers->count; i++) {
+        if (servers->all[i] == server) {
+            servers->all[i] = servers->all[--servers->count];
+        }
+    }
+}
+
+/* Up to `count` random members on side 0. */
+static inline struct servers some_members(struct cluster *cluster, uint32_t count,
+                                          const struct server *except) {
+    struct servers side = cluster_side(cluster, 0);
+    drop(&side, except);
+    shuffle(&cluster->random, &side);
+    side.count = side.count < count ? side.count : count;
+    return side;
+}
+
 #endif

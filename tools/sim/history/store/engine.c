@@ -8,8 +8,15 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
-enum { LOAD_MS_MAX = 3000, RETRY_MS = 500, KEEP_MS = 5000, PATH_BYTES = HENGE_PATH_BYTES + 8 };
+enum {
+    LOAD_MS_MAX = 3000,
+    RETRY_MS = 500,
+    KEEP_MS = 5000,
+    ERASE_MS = 20,
+    PATH_BYTES = HENGE_PATH_BYTES + 8
+};
 
 static uint64_t now_of(const struct engine *engine) {
     return engine->machine->fleet->now_ns;
@@ -29,6 +36,57 @@ struct engine *engine_reach(const struct engine *from, const struct henge_view *
     return machine != NULL && engine_is_open(machine->application) ? machine->application : NULL;
 }
 
+/* The disk. */
+
+static const char *path_of(const struct machine *machine, const char *name,
+                           char path_out[PATH_BYTES]) {
+    snprintf(path_out, PATH_BYTES, "%s/%s", machine->data_dir, name);
+    return path_out;
+}
+
+static FILE *open_rows(const struct machine *machine, const char *mode) {
+    char path[PATH_BYTES];
+    return fopen(path_of(machine, "rows", path), mode);
+}
+
+void engine_erase_disk(const struct machine *machine) {
+    char path[PATH_BYTES];
+    const int result = unlink(path_of(machine, "rows", path));
+    ASSERT(result == 0);
+}
+
+void engine_vouch_for_disk(const struct machine *machine) {
+    char path[PATH_BYTES];
+    FILE *file = fopen(path_of(machine, "vouch", path), "we");
+    ASSERT(file != NULL);
+    fclose(file);
+}
+
+static void erase_row(struct engine *engine, uint32_t key) {
+    if (engine->rows[key].records != 0) {
+        engine->deleted_rows++;
+        engine->is_hung |= engine->fatal_delete > 0 && --engine->fatal_delete == 0;
+    }
+    engine->rows[key] = (struct row){0};
+    engine->doomed &= ~(UINT64_C(1) << key);
+}
+
+void engine_merge(struct engine *engine, uint32_t key, struct row change) {
+    if ((engine->doomed >> key & 1) != 0) {
+        erase_row(engine, key);
+    }
+    row_merge(&engine->rows[key], change);
+}
+
+/* A DELETE takes time, during which the engine keeps working. Returns when it is due again. */
+static uint64_t advance_deletes(struct engine *engine) {
+    if (engine->doomed != 0 && engine->erase_ns <= now_of(engine)) {
+        erase_row(engine, (uint32_t)__builtin_ctzll(engine->doomed));
+        engine->erase_ns = now_of(engine) + ERASE_MS * NS_PER_MS;
+    }
+    return engine->doomed != 0 ? engine->erase_ns : UINT64_MAX;
+}
+
 /* Fetches. */
 
 static bool covers(const struct henge_transfer_event *event, uint32_t key) {
@@ -46,7 +104,7 @@ static bool read_sources(const struct engine *engine, struct fetch *fetch) {
     }
     uint32_t complete = 0, down = event.sources_down;
     henge_reader_begin(engine->machine->reader, &view);
-    for (uint32_t i = 0; i < event.sources_count && complete < STORE_QUORUM; i++) {
+    for (uint32_t i = 0; i < event.sources_count && complete < event.sources_needed; i++) {
         const struct engine *source = engine_reach(engine, view, event.sources[i]);
         if (source == NULL) {
             down++;
@@ -54,11 +112,13 @@ static bool read_sources(const struct engine *engine, struct fetch *fetch) {
         }
         complete += henge_transfers_has(source->transfers, event.after, event.until);
         for (uint32_t key = 0; key < STORE_KEYS; key++) {
-            fetch->values[key] |= covers(&event, key) ? source->values[key] : 0;
+            if (covers(&event, key)) {
+                row_merge(&fetch->rows[key], source->rows[key]);
+            }
         }
     }
     henge_reader_end(engine->machine->reader);
-    return complete == STORE_QUORUM || down == 0;
+    return complete == event.sources_needed || down == 0;
 }
 
 static void fetch_end(struct engine *engine, uint64_t id) {
@@ -72,7 +132,7 @@ static void fetch_end(struct engine *engine, uint64_t id) {
 
 static void fetch_arrive(struct engine *engine, const struct fetch *fetch) {
     for (uint32_t key = 0; key < STORE_KEYS; key++) {
-        engine->values[key] |= fetch->values[key];
+        row_merge(&engine->rows[key], fetch->rows[key]);
     }
     const enum henge_status status = henge_transfers_arrived(engine->transfers, fetch->id);
     ASSERT(status == HENGE_OK || status == HENGE_NOT_FOUND);
@@ -86,13 +146,16 @@ static uint64_t advance_fetches(struct engine *engine) {
     uint64_t next_ns = UINT64_MAX;
     for (uint32_t i = engine->fetches_count; i-- > 0;) {
         struct fetch *fetch = &engine->fetches[i];
+        if (fetch->is_read && engine->doomed != 0) {
+            continue; /* an earlier DELETE must be durable first */
+        }
         if (fetch->due_ns <= now_of(engine) && fetch->is_read) {
             fetch_arrive(engine, fetch);
             continue;
         }
         if (fetch->due_ns <= now_of(engine)) {
             fetch->is_read = read_sources(engine, fetch);
-            fetch->due_ns = within_ms(engine, fetch->is_read ? engine->fetch_ms : RETRY_MS);
+            fetch->due_ns = within_ms(engine, fetch->is_read ? engine->options.fetch_ms : RETRY_MS);
         }
         next_ns = min_of(next_ns, fetch->due_ns);
     }
@@ -112,7 +175,7 @@ static void carry_out(struct engine *engine, const struct henge_transfer_event *
         break;
     case HENGE_TRANSFER_DELETE:
         for (uint32_t key = 0; key < STORE_KEYS; key++) {
-            engine->values[key] = covers(event, key) ? 0 : engine->values[key];
+            engine->doomed |= (uint64_t)covers(event, key) << key;
         }
         break;
     case HENGE_TRANSFER_DRAINED:
@@ -134,15 +197,21 @@ static void take_node_events(struct engine *engine) {
 }
 
 static void open_transfers(struct engine *engine) {
+    char path[PATH_BYTES];
+    const bool is_restored = unlink(path_of(engine->machine, "vouch", path)) == 0;
     const struct henge_transfers_options options = {.size_bytes = sizeof(options),
                                                     .replicas = STORE_REPLICAS,
                                                     .fetches_max = ENGINE_FETCHES_MAX,
                                                     .keep_ms = KEEP_MS,
                                                     .is_empty = engine->is_new,
-                                                    .omits_arrived = true};
+                                                    .omits_arrived = true,
+                                                    .has_quorum_writes =
+                                                        engine->options.declares_quorum,
+                                                    .is_restored = is_restored};
     const enum henge_status status =
         henge_transfers_create(engine->machine->node, &options, &engine->transfers);
-    ASSERT(status == HENGE_OK);
+    ASSERT(status == HENGE_OK || status == HENGE_CONFLICT);
+    engine->is_refused = status == HENGE_CONFLICT;
 }
 
 static bool has_work(const struct engine *engine) {
@@ -154,7 +223,7 @@ uint64_t engine_poll(struct machine *machine) {
     struct engine *engine = machine->application;
     struct henge_transfer_event event;
     take_node_events(engine);
-    if (engine->has_lost_name) {
+    if (engine->has_lost_name || engine->is_refused || engine->is_hung) {
         return UINT64_MAX;
     }
     if (engine->transfers == NULL) {
@@ -163,13 +232,18 @@ uint64_t engine_poll(struct machine *machine) {
         }
         open_transfers(engine);
     }
+    const uint64_t erase_ns = advance_deletes(engine);
+    if (!engine_is_open(engine)) {
+        return UINT64_MAX;
+    }
     const uint64_t fetch_ns = advance_fetches(engine);
     if (!has_work(engine)) {
-        return min_of(fetch_ns, engine->due_ns);
+        return min_of(min_of(erase_ns, fetch_ns), engine->due_ns);
     }
     const enum henge_status status =
         henge_transfers_poll(engine->transfers, now_of(engine), &engine->due_ns);
     ASSERT(status == HENGE_OK);
+    engine->is_refused = henge_transfers_get_state(engine->transfers) == HENGE_TRANSFERS_REFUSED;
     while (henge_transfers_next(engine->transfers, &event) == HENGE_OK) {
         carry_out(engine, &event);
     }
@@ -178,22 +252,16 @@ uint64_t engine_poll(struct machine *machine) {
 
 /* The process. */
 
-static FILE *open_values(const struct machine *machine, const char *mode) {
-    char path[PATH_BYTES];
-    snprintf(path, sizeof(path), "%s/values", machine->data_dir);
-    return fopen(path, mode);
-}
-
-struct engine *engine_start(struct machine *machine, uint64_t seed, uint32_t fetch_ms) {
+struct engine *engine_start(struct machine *machine, const struct engine_options *options) {
     struct engine *engine = sim_zeroed(1, sizeof(*engine));
-    FILE *file = open_values(machine, "rbe");
+    FILE *file = open_rows(machine, "rbe");
     *engine = (struct engine){.machine = machine,
-                              .random = random_of_seed(seed),
+                              .random = random_of_seed(options->seed),
                               .due_ns = UINT64_MAX,
-                              .fetch_ms = fetch_ms,
+                              .options = *options,
                               .is_new = file == NULL};
     if (file != NULL) {
-        const size_t count = fread(engine->values, sizeof(engine->values), 1, file);
+        const size_t count = fread(engine->rows, sizeof(engine->rows), 1, file);
         ASSERT(count == 1);
         fclose(file);
     }
@@ -203,10 +271,10 @@ struct engine *engine_start(struct machine *machine, uint64_t seed, uint32_t fet
     return engine;
 }
 
-static void save_values(const struct engine *engine) {
-    FILE *file = open_values(engine->machine, "wbe");
+void engine_save(const struct engine *engine) {
+    FILE *file = open_rows(engine->machine, "wbe");
     ASSERT(file != NULL);
-    const size_t count = fwrite(engine->values, sizeof(engine->values), 1, file);
+    const size_t count = fwrite(engine->rows, sizeof(engine->rows), 1, file);
     const int result = fclose(file);
     ASSERT(count == 1 && result == 0);
 }
@@ -224,7 +292,7 @@ static void abandon_transfers(struct engine *engine) {
 void engine_stop(struct machine *machine) {
     struct engine *engine = machine->application;
     if (engine->transfers != NULL) {
-        save_values(engine);
+        engine_save(engine);
         if (machine->state == MACHINE_OFF) {
             abandon_transfers(engine);
         } else {

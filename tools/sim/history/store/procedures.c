@@ -12,31 +12,8 @@ enum {
     WITHDRAW_PATIENCE = 90 /* for a replaced process, once it has reconnected */
 };
 
-static struct server *any_member(struct cluster *cluster) {
-    const struct servers side = cluster_side(cluster, 0);
-    return any_of(&cluster->random, &side);
-}
-
 static enum disk any_disk(struct cluster *cluster) {
     return between(&cluster->random, DISK_KEPT, DISK_NEW);
-}
-
-static void drop(struct servers *servers, const struct server *server) {
-    for (uint32_t i = 0; i < servers->count; i++) {
-        if (servers->all[i] == server) {
-            servers->all[i] = servers->all[--servers->count];
-        }
-    }
-}
-
-/* Up to `count` random members on side 0. */
-static struct servers some_members(struct cluster *cluster, uint32_t count,
-                                   const struct server *except) {
-    struct servers side = cluster_side(cluster, 0);
-    drop(&side, except);
-    shuffle(&cluster->random, &side);
-    side.count = side.count < count ? side.count : count;
-    return side;
 }
 
 /* Restarts. */

@@ -1,6 +1,8 @@
 /* tools/sim/history/store/requests.c - see requests.h. */
 #include "tools/sim/history/store/requests.h"
 #include "base/hash.h"
+#include <inttypes.h>
+#include <string.h>
 
 /* The owners and pending owners of a key that serve requests. */
 struct replicas {
@@ -11,23 +13,20 @@ struct replicas {
     } all[2 * STORE_REPLICAS];
 };
 
-static bool serves(const struct engine *engine) {
-    return engine_is_open(engine) && henge_transfers_sees_majority(engine->transfers);
-}
-
 static struct replicas replicas_of(const struct engine *via, uint32_t key) {
     struct replicas found = {.count = 0};
     const struct henge_view *view;
     struct henge_route route;
     henge_reader_begin(via->machine->reader, &view);
     const bool has_route =
-        serves(via) && henge_view_route(view, key_hash(key), STORE_REPLICAS, &route) == HENGE_OK;
+        engine_serves(via) &&
+        henge_view_route(view, key_hash(key), STORE_REPLICAS, &route) == HENGE_OK;
     for (uint32_t i = 0; has_route && i < route.owners_count + route.pending_count; i++) {
         const bool is_current = i < route.owners_count;
         const uint32_t slot =
             is_current ? route.owners[i].slot : route.pending[i - route.owners_count].slot;
         struct engine *engine = engine_reach(via, view, slot);
-        if (serves(engine)) {
+        if (engine_serves(engine)) {
             found.all[found.count++] = (struct replica){
                 .engine = engine,
                 .is_current = is_current,
@@ -48,13 +47,13 @@ static uint64_t rings_of(const struct engine *engine) {
     return rings;
 }
 
-bool request_write(const struct engine *via, uint32_t key, uint64_t bit, uint32_t lost) {
+bool request_write(const struct engine *via, uint32_t key, struct row change, uint32_t lost) {
     const struct replicas replicas = replicas_of(via, key);
     uint32_t current = 0, next = 0;
     for (uint32_t i = 0; i < replicas.count; i++) {
         const struct replica *replica = &replicas.all[i];
         if (i != lost && rings_of(replica->engine) == rings_of(via)) {
-            replica->engine->values[key] |= bit;
+            engine_merge(replica->engine, key, change);
             current += replica->is_current;
             next += replica->is_next;
         }
@@ -62,22 +61,57 @@ bool request_write(const struct engine *via, uint32_t key, uint64_t bit, uint32_
     return current >= STORE_QUORUM && next >= STORE_QUORUM;
 }
 
-bool request_read(const struct engine *via, uint32_t key, uint64_t *value_out) {
+bool request_read(const struct engine *via, uint32_t key, struct answer *answer_out) {
     const struct replicas replicas = replicas_of(via, key);
-    uint64_t answers[STORE_REPLICAS];
-    uint32_t count = 0;
-    *value_out = UINT64_MAX;
+    struct row rows[STORE_REPLICAS];
+    uint32_t current = 0, next = 0;
+    *answer_out = (struct answer){.always = UINT64_MAX};
     for (uint32_t i = 0; i < replicas.count; i++) {
         const struct engine *engine = replicas.all[i].engine;
-        if (replicas.all[i].is_current && rings_of(engine) == rings_of(via) &&
-            engine_has(engine, key)) {
-            for (uint32_t other = 0; other < count; other++) {
-                *value_out &= answers[other] | engine->values[key];
+        if (rings_of(engine) != rings_of(via)) {
+            continue;
+        }
+        next += replicas.all[i].is_next;
+        if (replicas.all[i].is_current && engine_has(engine, key)) {
+            for (uint32_t other = 0; other < current; other++) {
+                struct row merged = rows[other];
+                row_merge(&merged, engine->rows[key]);
+                answer_out->always &= merged.records;
+                answer_out->sometimes |= merged.records;
             }
-            answers[count++] = engine->values[key];
+            rows[current++] = engine->rows[key];
         }
     }
-    return count >= STORE_QUORUM;
+    return current >= STORE_QUORUM && next >= STORE_QUORUM;
+}
+
+static bool is_settled(const struct engine *engine, uint32_t key) {
+    const struct henge_view *view;
+    const uint64_t hash = key_hash(key);
+    henge_reader_begin(engine->machine->reader, &view);
+    const bool result = henge_transfers_view_is_settled(engine->transfers, view, hash - 1, hash);
+    henge_reader_end(engine->machine->reader);
+    return result;
+}
+
+uint64_t request_collect(const struct engine *via, uint32_t key, bool guesses) {
+    const uint64_t tombstones = via->rows[key].tombstones;
+    if (tombstones == 0 || !(guesses || is_settled(via, key))) {
+        return 0;
+    }
+    const struct replicas replicas = replicas_of(via, key);
+    bool is_confirmed = replicas.count == STORE_REPLICAS;
+    for (uint32_t i = 0; i < replicas.count; i++) {
+        const struct replica *replica = &replicas.all[i];
+        is_confirmed &=
+            replica->is_current && replica->is_next && rings_of(replica->engine) == rings_of(via);
+    }
+    for (uint32_t i = 0; i < replicas.count && is_confirmed; i++) {
+        struct row *row = &replicas.all[i].engine->rows[key];
+        row->records &= ~tombstones;
+        row->tombstones &= ~tombstones;
+    }
+    return is_confirmed ? tombstones : 0;
 }
 
 bool request_has_quorum(const struct engine *via, uint32_t key) {
@@ -88,4 +122,18 @@ bool request_has_quorum(const struct engine *via, uint32_t key) {
         next += replicas.all[i].is_next;
     }
     return current >= STORE_QUORUM && next >= STORE_QUORUM;
+}
+
+void request_explain(const struct engine *via, uint32_t key, char *text, size_t bytes) {
+    const struct replicas replicas = replicas_of(via, key);
+    for (uint32_t i = 0; i < replicas.count; i++) {
+        const struct engine *engine = replicas.all[i].engine;
+        const size_t used = strlen(text);
+        snprintf(text + used, bytes - used, "; %s %s %#" PRIx64, engine->machine->name,
+                 rings_of(engine) != rings_of(via) ? "has other rings, and"
+                 : !replicas.all[i].is_current     ? "is pending with"
+                 : engine_has(engine, key)         ? "is complete with"
+                                                   : "is incomplete with",
+                 engine->rows[key].records);
+    }
 }

@@ -5,14 +5,23 @@
 
 #include "tools/sim/history/store/engine.h"
 
-/* Adds `bit` to the key's value, and returns whether that is acknowledged. The message to the
+/* What a read returns depends on which quorum answers first. */
+struct answer {
+    uint64_t always, sometimes; /* the records that every quorum returns, and that any does */
+};
+
+/* Merges `change` into the key's row, and returns whether that is acknowledged. The message to the
  * replica at position `lost` does not arrive, if there is one. */
-bool request_write(const struct engine *via, uint32_t key, uint64_t bit, uint32_t lost);
-/* Returns false without a quorum. Any quorum may be the first to answer, so the value has only the
- * writes that all of them would return. */
-bool request_read(const struct engine *via, uint32_t key, uint64_t *value_out);
+bool request_write(const struct engine *via, uint32_t key, struct row change, uint32_t lost);
+/* Returns false without a quorum. */
+bool request_read(const struct engine *via, uint32_t key, struct answer *answer_out);
+/* Stores via's tombstones of the key on all owners and then drops them, if the transfers say that
+ * no old data can come back, or if it `guesses` so. Returns the dropped ones. */
+uint64_t request_collect(const struct engine *via, uint32_t key, bool guesses);
 /* Whether the key has a quorum of serving owners in both of via's rings, of which those in the
  * current ring are complete. Unlike a request, this ignores whether they have seen these rings. */
 bool request_has_quorum(const struct engine *via, uint32_t key);
+/* Appends to `text` what each serving owner would answer to a read. */
+void request_explain(const struct engine *via, uint32_t key, char *text, size_t bytes);
 
 #endif

@@ -5,6 +5,7 @@
 #include "tools/sim/history/cluster/actions.h"
 #include "tools/sim/history/judge/judge.h"
 #include "tools/sim/history/operator/choices.h"
+#include "tools/sim/history/store/copies.h"
 #include "tools/sim/history/store/requests.h"
 #include <inttypes.h>
 #include <stdarg.h>
@@ -13,10 +14,13 @@
 enum {
     TICKS_PER_PERIOD = 4,
     TICKS_PER_WRITE = 2,
+    TICKS_PER_DELETE = 4,
+    TICKS_PER_COLLECTION = 8,
     WRITES_MAX = 64 * STORE_KEYS,
     /* A write loses one of its messages in half of the cases. */
     LOST_POSITIONS = 2 * STORE_REPLICAS,
-    PLACE_POLL_MS = 20
+    PLACE_POLL_MS = 20,
+    READ_PATIENCE = 60 /* in periods */
 };
 
 void store_report(struct store *store, enum finding kind, const char *format, ...) {
@@ -70,25 +74,6 @@ static void judge_owners(struct store *store, const struct machine *machine) {
     henge_reader_end(machine->reader);
 }
 
-/* Returns the keys that `name` owns in the machine's current ring, as bits. */
-static uint64_t keys_of(const struct machine *machine, const char *name) {
-    const struct henge_view *view;
-    uint64_t keys = 0;
-    henge_reader_begin(machine->reader, &view);
-    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
-    const uint32_t slot = henge_ring_slot_of(ring, name);
-    for (uint32_t key = 0; key < STORE_KEYS && slot != HENGE_NO_SLOT; key++) {
-        struct henge_route route;
-        const bool has_owners =
-            henge_ring_owners(ring, key_hash(key), STORE_REPLICAS, &route) == HENGE_OK;
-        for (uint32_t i = 0; has_owners && i < route.owners_count; i++) {
-            keys |= (uint64_t)(route.owners[i].slot == slot) << key;
-        }
-    }
-    henge_reader_end(machine->reader);
-    return keys;
-}
-
 static uint64_t keys_given(const struct store *store, const struct server *server) {
     const struct servers side = cluster_side(store->cluster, 0);
     uint64_t keys = 0;
@@ -127,22 +112,64 @@ static void write_next(struct store *store, const struct engine *via, uint32_t l
     const uint32_t key = store->writes_sent % STORE_KEYS;
     const uint64_t bit = UINT64_C(1) << store->writes_sent / STORE_KEYS;
     store->writes_sent++;
-    if (request_write(via, key, bit, lost)) {
+    if (request_write(via, key, (struct row){.records = bit}, lost)) {
         store->acknowledged[key] |= bit;
         store->counts.writes++;
     }
 }
 
+/* Deletes about a quarter of a key's records, including those whose write has failed. */
+static void delete_some(struct store *store, const struct engine *via, uint32_t lost) {
+    const uint32_t key = between(&store->random, 0, STORE_KEYS - 1);
+    const uint32_t written = (store->writes_sent + STORE_KEYS - 1 - key) / STORE_KEYS;
+    uint64_t records = 0;
+    for (uint32_t i = 0; i < written; i++) {
+        records |= (uint64_t)chance(&store->random, 25) << i;
+    }
+    store->acknowledged[key] &= ~records; /* even a failed delete may take effect */
+    if (records != 0 && request_write(via, key, (struct row){.tombstones = records}, lost)) {
+        store->deleted[key] |= records;
+        store->counts.deletes++;
+    }
+}
+
+/* The best evidence that an engine without the option has, although it is not enough. */
+static bool seems_idle(const struct store *store) {
+    const struct servers side = cluster_side(store->cluster, 0);
+    for (uint32_t i = 0; i < side.count; i++) {
+        const struct engine *engine = engine_of(side.all[i]);
+        if (!engine_is_open(engine) || engine->fetches_count > 0 ||
+            henge_transfers_waits_for(engine->transfers, NULL, 0) > 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void collect(struct store *store, const struct engine *via) {
+    const bool guesses = store->may_guess && !via->options.declares_quorum && seems_idle(store);
+    for (uint32_t key = 0; key < STORE_KEYS && engine_is_open(via); key++) {
+        const uint64_t dropped = request_collect(via, key, guesses);
+        store->deleted[key] |= dropped;
+        store->counts.collections += dropped != 0;
+    }
+}
+
 static bool read_key(struct store *store, const struct engine *via, uint32_t key) {
-    uint64_t value;
-    if (!request_read(via, key, &value)) {
+    struct answer answer;
+    if (!request_read(via, key, &answer)) {
         return false;
     }
     store->counts.reads++;
-    if ((store->acknowledged[key] & ~value) != 0) {
-        store_report(store, FINDING_STALE_READ,
-                     "a read of key %u through %s misses the writes %#" PRIx64, key,
-                     via->machine->name, store->acknowledged[key] & ~value);
+    const uint64_t missed = store->acknowledged[key] & ~answer.always;
+    const uint64_t revived = store->deleted[key] & ~store->revivable[key] & answer.sometimes;
+    if ((missed | revived) != 0) {
+        char owners[FINDING_DETAIL_BYTES] = "";
+        request_explain(via, key, owners, sizeof(owners));
+        store_report(store, missed != 0 ? FINDING_STALE_READ : FINDING_KEY_REVIVED,
+                     "a read of key %u through %s %s %#" PRIx64 "%s", key, via->machine->name,
+                     missed != 0 ? "misses the writes" : "returns the deleted records",
+                     missed != 0 ? missed : revived, owners);
     }
     return true;
 }
@@ -166,7 +193,7 @@ static void report_no_quorum(struct store *store, const struct servers *side, ui
 
 void store_judge_quorums(struct store *store) {
     const struct servers side = cluster_side(store->cluster, 0);
-    for (uint32_t key = 0; key < STORE_KEYS; key++) {
+    for (uint32_t key = 0; key < STORE_KEYS && !store->has_outage; key++) {
         bool has_quorum = false;
         for (uint32_t i = 0; i < side.count && !has_quorum; i++) {
             has_quorum = request_has_quorum(engine_of(side.all[i]), key);
@@ -175,6 +202,31 @@ void store_judge_quorums(struct store *store) {
             report_no_quorum(store, &side, key);
             return;
         }
+    }
+}
+
+/* Returns NULL if the process that is drawn is suspended. */
+static const struct engine *any_engine(struct store *store) {
+    const struct fleet *fleet = &store->cluster->fleet;
+    const struct machine *via =
+        fleet->processes[random_below(&store->random, fleet->processes_count)];
+    return via->state == MACHINE_RUNNING ? via->application : NULL;
+}
+
+static void run_quorum_clients(struct store *store) {
+    copies_track(store->cluster, &store->tracked_rings);
+    const struct engine *via = any_engine(store);
+    if (!engine_is_open(via)) {
+        return;
+    }
+    if (store->ticks % TICKS_PER_DELETE == 1) {
+        delete_some(store, via, between(&store->random, 0, LOST_POSITIONS - 1));
+    } else if (store->ticks % TICKS_PER_COLLECTION == 3) {
+        collect(store, via);
+    }
+    /* A copy may be wrongly complete for only a moment. */
+    for (uint32_t key = 0; key < STORE_KEYS && store->has_outage; key++) {
+        (void)read_key(store, via, key);
     }
 }
 
@@ -192,10 +244,37 @@ static void run_clients(struct store *store) {
         }
     }
     if (++store->ticks % TICKS_PER_WRITE == 0 && store->writes_sent < WRITES_MAX) {
-        const struct machine *via = fleet->processes[random_below(random, fleet->processes_count)];
-        write_next(store, via->application, between(random, 0, LOST_POSITIONS - 1));
+        const struct engine *via = any_engine(store);
+        if (via != NULL) {
+            write_next(store, via, between(random, 0, LOST_POSITIONS - 1));
+        }
+    }
+    if (store->cluster->shape.declarers != NO_QUORUM_STORE) {
+        run_quorum_clients(store);
     }
     store_judge_quorums(store);
+}
+
+void store_give_up(struct store *store) {
+    const struct servers side = cluster_side(store->cluster, 0);
+    for (uint32_t key = 0; key < STORE_KEYS; key++) {
+        struct row left = {0};
+        for (uint32_t i = 0; i < side.count; i++) {
+            row_merge(&left, engine_of(side.all[i])->rows[key]);
+        }
+        store->acknowledged[key] &= left.records;
+        store->deleted[key] &= ~left.records;
+    }
+}
+
+void store_start_restored(struct store *store, struct server *server, const struct row *rows) {
+    cluster_note(store->cluster, "  vouch for the disk of %s", server->machine.name);
+    for (uint32_t key = 0; key < STORE_KEYS; key++) {
+        store->revivable[key] |= rows[key].records & ~store->acknowledged[key];
+    }
+    engine_vouch_for_disk(&server->machine);
+    server->kept_keys = 0;
+    act_start(store->cluster, server, DISK_KEPT);
 }
 
 bool store_has_capacity(const struct store *store) {
@@ -220,9 +299,10 @@ static bool check_settled(struct cluster *cluster, struct detail *detail_out) {
             henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_CURRENT)) !=
                 henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_NEXT));
         henge_reader_end(machine->reader);
-        const char *problem = !engine_is_open(engine) ? "has no open store"
-                              : !is_active            ? "is not ACTIVE"
-                              : is_changing           ? "has a ring that is about to change"
+        const char *problem = engine->is_refused        ? "has a disk that was refused"
+                              : !engine_is_open(engine) ? "has no open store"
+                              : !is_active              ? "is not ACTIVE"
+                              : is_changing             ? "has a ring that is about to change"
                               : henge_transfers_waits_for(engine->transfers, NULL, 0) > 0
                                   ? "waits for a member"
                                   : NULL;
@@ -238,15 +318,25 @@ void store_settle(struct store *store) {
     (void)judge_require(store->cluster, check_settled, STORE_PATIENCE, FINDING_TRANSFERS_STUCK);
 }
 
+void store_judge_availability(struct store *store) {
+    struct cluster *cluster = store->cluster;
+    if (store->is_strict && cluster->findings.mask == 0 &&
+        judge_require(cluster, check_same_majority, READ_PATIENCE, FINDING_MAJORITIES_DIFFER)) {
+        (void)judge_require(cluster, check_readable, READ_PATIENCE, FINDING_KEY_UNREADABLE);
+    }
+}
+
 void store_review(struct store *store) {
     store_settle(store);
     store_unpin_owners(store);
+    store_judge_availability(store);
+    store->has_outage = false;
     const struct servers side = cluster_side(store->cluster, 0);
     uint64_t stored[STORE_KEYS] = {0};
     for (uint32_t i = 0; i < side.count; i++) {
         const uint64_t keys = keys_of(&side.all[i]->machine, side.all[i]->machine.name);
         for (uint32_t key = 0; key < STORE_KEYS; key++) {
-            stored[key] |= (keys >> key & 1) != 0 ? engine_of(side.all[i])->values[key] : 0;
+            stored[key] |= (keys >> key & 1) != 0 ? engine_of(side.all[i])->rows[key].records : 0;
         }
     }
     for (uint32_t key = 0; key < STORE_KEYS; key++) {
@@ -265,7 +355,13 @@ void store_review(struct store *store) {
 
 static void *start(void *context, struct machine *machine) {
     struct store *store = context;
-    return engine_start(machine, random_below(&store->random, UINT32_MAX), store->fetch_ms);
+    const enum declarers declarers = store->cluster->shape.declarers;
+    struct engine_options options = {.seed = random_below(&store->random, UINT32_MAX),
+                                     .fetch_ms = store->fetch_ms};
+    /* A member may gain or lose the option whenever it restarts. */
+    options.declares_quorum =
+        declarers == DECLARERS_ALL || (declarers == DECLARERS_SOME && chance(&store->random, 70));
+    return engine_start(machine, &options);
 }
 
 static uint64_t tick(void *context) {
@@ -280,6 +376,7 @@ static uint64_t tick(void *context) {
 void store_init(struct store *store, struct cluster *cluster) {
     *store = (struct store){.cluster = cluster,
                             .random = random_of_seed(random_below(&cluster->random, UINT32_MAX))};
+    store->is_strict = cluster->shape.declarers == DECLARERS_ALL;
     store->fetch_ms = 50U << between(&store->random, 0, 6);
     cluster->fleet.application = (struct fleet_application){
         .context = store, .start = start, .poll = engine_poll, .stop = engine_stop, .tick = tick};

@@ -3,7 +3,9 @@
  *
  * The clients read and write through any process, also one that is partitioned. Unlike the judge
  * (judge/judge.h), they tolerate no stale read and no key without a quorum, however briefly. So a
- * history may cause only one fault at a time, and only in a settled cluster. One thread. */
+ * history may cause only one fault at a time, and only in a settled cluster, unless it announces an
+ * outage. The clients of a quorum store also delete records, and its engines collect the
+ * tombstones. One thread. */
 #ifndef TOOLS_SIM_HISTORY_STORE_STORE_H
 #define TOOLS_SIM_HISTORY_STORE_STORE_H
 
@@ -16,6 +18,8 @@ enum { STORE_PATIENCE = 600 };
 struct store_counts {
     uint64_t writes, reads;   /* that reached a quorum */
     uint64_t stops, refusals; /* by ok-to-stop */
+    uint64_t deletes, collections;
+    uint64_t old_disks, refused_disks, cut_deletes; /* boots, and what became of them */
 };
 
 struct store {
@@ -23,8 +27,17 @@ struct store {
     struct random random; /* the clients' and the engines' */
     uint32_t fetch_ms;
     bool has_clients;
+    /* It is held to the guarantees of a declared quorum, whether or not its engines declare one. */
+    bool is_strict;
+    bool may_guess;  /* engines without the option drop tombstones when all seem idle */
+    bool has_outage; /* keys may lack a quorum until the next review */
     uint32_t ticks, writes_sent;
-    uint64_t acknowledged[STORE_KEYS];
+    /* The records that a read must return, and those that it must not. */
+    uint64_t acknowledged[STORE_KEYS], deleted[STORE_KEYS];
+    uint64_t
+        revivable[STORE_KEYS];   /* deleted records on a disk for which the operator has vouched */
+    size_t founded_bytes;        /* the most that one member's transfers had saved at the start */
+    uint64_t tracked_rings;      /* for copies_track */
     uint64_t pinned_owners;      /* a digest of all keys' owners; 0: they may change */
     uint64_t pinned_fingerprint; /* of the last ring that was found to match it */
     struct store_counts counts;
@@ -46,6 +59,13 @@ void store_pin_owners(struct store *store);
 void store_unpin_owners(struct store *store);
 /* Requires that every key has a quorum at this moment. The clients do so periodically. */
 void store_judge_quorums(struct store *store);
+/* Gives up the writes and deletes that no running member has, as an eviction does. */
+void store_give_up(struct store *store);
+/* Starts a stopped member with is_restored, which may bring back the deleted records among
+ * `rows`. */
+void store_start_restored(struct store *store, struct server *server, const struct row *rows);
+/* In a strict store, waits for the checks of copies.h. Faults may be in effect. */
+void store_judge_availability(struct store *store);
 /* Waits until the server, which has no place, gets one, and requires that it has its data then. */
 void store_await_place(struct store *store, const struct server *server);
 /* Whether any other member on side 0 has the server in its current ring. */

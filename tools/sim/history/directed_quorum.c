@@ -1,0 +1,32 @@
+/* tools/sim/history/directed_quorum.c - histories with a quorum store that consist of one kind of
+ * outage. See script.h. */
+#include "tools/sim/history/script.h"
+#include "tools/sim/history/store/outages.h"
+#include "tools/sim/history/store/repairs.h"
+
+static void replaced_long_ago(struct cluster *cluster) {
+    outage_replace(cluster, 1, true);
+    step_skip_hours(cluster);
+    outage_restart_all(cluster);
+}
+
+static void many_replacements(struct cluster *cluster) {
+    outage_replace(cluster, 6, true);
+}
+
+static void evicted_disk(struct cluster *cluster) {
+    store_of(cluster)->may_guess = store_of(cluster)->is_strict;
+    outage_evict_and_boot(cluster);
+}
+
+const struct script directed_quorum_scripts[] = {
+    {"restart-in-outage", STORE_SHAPE(5), outage_restart_others},
+    {"replaced-long-ago", STORE_SHAPE(5), replaced_long_ago},
+    {"many-replacements", STORE_SHAPE(5), many_replacements},
+    {"evicted-disk", STORE_SHAPE(5), evicted_disk},
+    {"two-evicted", STORE_SHAPE(6), outage_evict_two},
+    {"long-outage", STORE_SHAPE(5), outage_outlast_delay},
+    {"displaced", STORE_SHAPE(5), outage_displace},
+    {"superseded", STORE_SHAPE(5), outage_supersede},
+    {"lost-disk", STORE_SHAPE(4), outage_lose_disk},
+    {0}};

@@ -1,0 +1,132 @@
+/* tools/sim/history/store/copies.c - see copies.h. */
+#include "tools/sim/history/store/copies.h"
+#include "base/hash.h"
+#include "tools/sim/history/store/requests.h"
+
+uint64_t keys_of(const struct machine *machine, const char *name) {
+    const struct henge_view *view;
+    uint64_t keys = 0;
+    henge_reader_begin(machine->reader, &view);
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    const uint32_t slot = henge_ring_slot_of(ring, name);
+    for (uint32_t key = 0; key < STORE_KEYS && slot != HENGE_NO_SLOT; key++) {
+        struct henge_route route;
+        const bool has_owners =
+            henge_ring_owners(ring, key_hash(key), STORE_REPLICAS, &route) == HENGE_OK;
+        for (uint32_t i = 0; has_owners && i < route.owners_count; i++) {
+            keys |= (uint64_t)(route.owners[i].slot == slot) << key;
+        }
+    }
+    henge_reader_end(machine->reader);
+    return keys;
+}
+
+/* The members on side 0 whose store is open, and whose node has a majority. */
+static struct servers majority_of(const struct cluster *cluster) {
+    const struct servers side = cluster_side(cluster, 0);
+    struct servers majority = {.count = 0};
+    for (uint32_t i = 0; i < side.count; i++) {
+        const struct machine *machine = &side.all[i]->machine;
+        if (engine_is_open(machine->application) && henge_node_has_majority(machine->node)) {
+            majority.all[majority.count++] = side.all[i];
+        }
+    }
+    return majority;
+}
+
+static uint64_t digest_of_rings(const struct servers *servers) {
+    uint64_t digest = 0;
+    for (uint32_t i = 0; i < servers->count; i++) {
+        const struct machine *machine = &servers->all[i]->machine;
+        const struct henge_view *view;
+        henge_reader_begin(machine->reader, &view);
+        digest =
+            hash64_pair(digest, henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_CURRENT)));
+        henge_reader_end(machine->reader);
+    }
+    return digest;
+}
+
+/* Its own ring does not count, since it starts as JOINING there. */
+static void track_ownership(struct server *server, const struct servers *majority) {
+    uint64_t owned = UINT64_MAX;
+    bool is_known = false;
+    for (uint32_t i = 0; i < majority->count; i++) {
+        if (majority->all[i] != server) {
+            owned &= keys_of(&majority->all[i]->machine, server->machine.name);
+            is_known = true;
+        }
+    }
+    server->owned_keys = is_known ? owned : server->owned_keys;
+    server->kept_keys &= server->owned_keys;
+}
+
+static void track_completeness(struct server *server) {
+    const uint64_t missing = server->owned_keys & ~server->kept_keys;
+    for (uint32_t key = 0; key < STORE_KEYS && missing != 0; key++) {
+        if ((missing >> key & 1) != 0 && engine_has(server->machine.application, key)) {
+            server->kept_keys |= UINT64_C(1) << key;
+        }
+    }
+}
+
+void copies_track(struct cluster *cluster, uint64_t *rings) {
+    const struct servers majority = majority_of(cluster);
+    const uint64_t digest = digest_of_rings(&majority);
+    for (uint32_t i = 0; i < cluster->servers_count && digest != *rings; i++) {
+        if (cluster->servers[i]->fate <= FATE_AWAY) {
+            track_ownership(cluster->servers[i], &majority);
+        }
+    }
+    *rings = digest;
+    for (uint32_t i = 0; i < majority.count; i++) {
+        track_completeness(majority.all[i]);
+    }
+}
+
+bool check_readable(struct cluster *cluster, struct detail *detail_out) {
+    const struct servers side = cluster_side(cluster, 0), majority = majority_of(cluster);
+    uint64_t once = 0, twice = 0;
+    for (uint32_t i = 0; i < side.count; i++) {
+        if (!engine_is_open(side.all[i]->machine.application) && majority.count > 0) {
+            snprintf(detail_out->text, sizeof(detail_out->text), "%s has no open store",
+                     side.all[i]->machine.name);
+            return false;
+        }
+        twice |= once & side.all[i]->kept_keys;
+        once |= side.all[i]->kept_keys;
+    }
+    if (majority.count < side.count && cluster_keeps_majority(cluster, 0, 0)) {
+        snprintf(detail_out->text, sizeof(detail_out->text), "only %u of %u members can serve",
+                 majority.count, side.count);
+        return false;
+    }
+    for (uint32_t i = 0; i < majority.count; i++) {
+        const struct machine *via = &majority.all[i]->machine;
+        for (uint32_t key = 0; key < STORE_KEYS; key++) {
+            struct answer answer;
+            if ((twice >> key & 1) != 0 && !request_read(via->application, key, &answer)) {
+                snprintf(detail_out->text, sizeof(detail_out->text),
+                         "a read of key %u through %s fails", key, via->name);
+                request_explain(via->application, key, detail_out->text, sizeof(detail_out->text));
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+bool check_same_majority(struct cluster *cluster, struct detail *detail_out) {
+    for (uint32_t i = 0; i < cluster->fleet.processes_count; i++) {
+        const struct machine *machine = cluster->fleet.processes[i];
+        const struct engine *engine = machine->application;
+        const bool has_majority = henge_node_has_majority(machine->node);
+        if (machine->state == MACHINE_RUNNING && engine_is_open(engine) &&
+            henge_transfers_sees_majority(engine->transfers) != has_majority) {
+            snprintf(detail_out->text, sizeof(detail_out->text), "only the %s of %s has a majority",
+                     has_majority ? "node" : "store", machine->name);
+            return false;
+        }
+    }
+    return true;
+}

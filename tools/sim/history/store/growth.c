@@ -1,0 +1,46 @@
+/* tools/sim/history/store/growth.c - see growth.h. */
+#include "tools/sim/history/store/growth.h"
+#include "base/min_max.h"
+#include "tools/sim/history/fleet/inspection.h"
+#include "tools/sim/history/judge/judge.h"
+
+enum { FORMER_MEMBER_BYTES = 64, PATIENCE = 60 /* in periods */ };
+
+static size_t saved_bytes(const struct server *server) {
+    return directory_bytes(server->machine.data_dir, ".store-");
+}
+
+/* A former member may leave a short record, but no ranges. The ring and the ranges of the others
+ * vary with the tokens, and grow with the number of members. */
+static bool check_state_size(struct cluster *cluster, struct detail *detail_out) {
+    const struct servers side = cluster_side(cluster, 0);
+    const size_t limit = store_of(cluster)->founded_bytes * 3 / 2 *
+                             max_of(side.count, cluster->shape.members[ROLE_PLAIN]) /
+                             cluster->shape.members[ROLE_PLAIN] +
+                         (size_t)(cluster->servers_count - side.count) * FORMER_MEMBER_BYTES;
+    for (uint32_t i = 0; i < side.count; i++) {
+        const struct engine *engine = engine_of(side.all[i]);
+        const uint32_t holders =
+            engine_is_open(engine) ? inspect_missing_holders(engine->transfers) : 0;
+        if (holders > 0 || saved_bytes(side.all[i]) > limit) {
+            snprintf(detail_out->text, sizeof(detail_out->text),
+                     "%s misses %u holders, and has saved %zu bytes, of at most %zu",
+                     side.all[i]->machine.name, holders, saved_bytes(side.all[i]), limit);
+            return false;
+        }
+    }
+    return true;
+}
+
+void growth_measure(struct store *store) {
+    for (uint32_t i = 0; i < store->cluster->servers_count; i++) {
+        store->founded_bytes =
+            max_of(store->founded_bytes, saved_bytes(store->cluster->servers[i]));
+    }
+}
+
+void growth_judge(struct store *store) {
+    if (store->is_strict && store->cluster->findings.mask == 0) {
+        (void)judge_require(store->cluster, check_state_size, PATIENCE, FINDING_GROWTH);
+    }
+}

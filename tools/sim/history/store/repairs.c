@@ -1,0 +1,189 @@
+/* tools/sim/history/store/repairs.c - see repairs.h. */
+#include "tools/sim/history/store/repairs.h"
+#include "base/assert.h"
+#include "tools/sim/history/fleet/inspection.h"
+#include "tools/sim/history/operator/choices.h"
+#include <string.h>
+
+enum {
+    POLL_MS = 100,
+    SKIPPED_MS = 2 * 3600 * 1000, /* more than tombstone.hours */
+    /* In periods. */
+    REMOVAL_PATIENCE = 2 * QUORUM_REMOVAL_DELAY_PERIODS + DEATH_PERIODS,
+    ADMISSION_PATIENCE = 60
+};
+
+/* Faults. */
+
+void step_take_down(struct cluster *cluster, struct server *server) {
+    struct random *random = &cluster->random;
+    if (chance(random, 60)) {
+        act_crash(cluster, server, between(random, STOP_TERM, STOP_POWER));
+    } else {
+        act_isolate(cluster, server, chance(random, 30));
+    }
+}
+
+void step_bring_back(struct cluster *cluster) {
+    act_reconnect(cluster);
+    for (uint32_t i = 0; i < cluster->servers_count; i++) {
+        if (cluster->servers[i]->fate == FATE_AWAY) {
+            act_start(cluster, cluster->servers[i],
+                      between(&cluster->random, DISK_KEPT, DISK_MOVED));
+        }
+    }
+}
+
+void step_restart(struct cluster *cluster, struct servers servers) {
+    struct random *random = &cluster->random;
+    const enum stop stop = between(random, STOP_TERM, STOP_POWER);
+    const uint32_t gap_ms = chance(random, 70) ? 100 : 4000;
+    for (uint32_t i = 0; i < servers.count; i++) {
+        act_stop(cluster, servers.all[i], stop);
+    }
+    cluster_wait(cluster, between(random, 0, chance(random, 25) ? DEATH_PERIODS : 2));
+    shuffle(random, &servers);
+    for (uint32_t i = 0; i < servers.count; i++) {
+        act_start(cluster, servers.all[i], DISK_KEPT);
+        cluster_wait_ms(cluster, between(random, 0, gap_ms));
+    }
+    for (uint32_t i = 0, waited = 0; i < servers.count; i++) {
+        for (; !engine_is_open(engine_of(servers.all[i])) && waited < ADMISSION_PATIENCE;
+             waited++) {
+            cluster_wait(cluster, 1);
+        }
+    }
+    store_judge_availability(store_of(cluster));
+}
+
+void step_disturb(struct cluster *cluster) {
+    const uint32_t lot = between(&cluster->random, 0, 99);
+    if (lot < 25) {
+        step_restart(cluster, some_members(cluster, lot < 8 ? CLUSTER_MEMBERS_MAX : 1, NULL));
+    }
+}
+
+void step_skip_hours(struct cluster *cluster) {
+    const struct servers side = cluster_side(cluster, 0);
+    cluster_note(cluster, "  two hours pass, while all members are suspended");
+    for (uint32_t i = 0; i < side.count; i++) {
+        machine_suspend(&side.all[i]->machine, true);
+    }
+    cluster_wait_ms(cluster, SKIPPED_MS);
+    for (uint32_t i = 0; i < side.count; i++) {
+        machine_suspend(&side.all[i]->machine, false);
+    }
+    cluster_wait(cluster, DEATH_PERIODS);
+}
+
+/* Giving a member up. */
+
+void step_evict(struct cluster *cluster, struct server *server) {
+    struct machine *machine = &any_member(cluster)->machine;
+    const char *name = server->machine.name;
+    for (uint32_t i = 0; i < STORE_PATIENCE && inspect_is_live(machine->node, name); i++) {
+        cluster_wait(cluster, 1);
+    }
+    cluster_note(cluster, "  henge evict %s on %s", name, machine->name);
+    const enum henge_status status = henge_node_evict(machine_node(machine), name);
+    ASSERT(status == HENGE_OK || status == HENGE_NOT_FOUND);
+    server->fate = FATE_REPLACED;
+    cluster_wait(cluster, 3);
+}
+
+void step_await_removal(struct cluster *cluster, const struct server *server) {
+    for (uint32_t i = 0; i < REMOVAL_PATIENCE && store_has_place(store_of(cluster), server); i++) {
+        cluster_wait(cluster, 1);
+    }
+}
+
+bool step_await_refill(struct cluster *cluster, struct server *server) {
+    struct store *store = store_of(cluster);
+    step_await_removal(cluster, server);
+    /* Unless all members declare their quorum, only an eviction ends its time as a holder. */
+    const bool is_evicted = store_has_place(store, server) || !store->is_strict;
+    if (is_evicted) {
+        step_evict(cluster, server);
+    }
+    server->fate = FATE_REPLACED;
+    store_settle(store);
+    return !is_evicted;
+}
+
+/* Old disks. */
+
+static bool is_admitted(const struct store *store, const struct server *server) {
+    const struct engine *engine = engine_of(server);
+    return engine_is_open(engine) && engine->arrivals > 0 && store_has_place(store, server);
+}
+
+void step_declare_disk(struct cluster *cluster, struct server *server, const struct row *rows) {
+    if (chance(&cluster->random, 35)) {
+        store_start_restored(store_of(cluster), server, rows);
+    } else {
+        cluster_note(cluster, "  erase the keys of %s", server->machine.name);
+        engine_erase_disk(&server->machine);
+        server->kept_keys = 0;
+        act_start(cluster, server, DISK_KEPT);
+    }
+}
+
+static void handle_refusal(struct cluster *cluster, struct server *server,
+                           enum admission admission) {
+    struct store *store = store_of(cluster);
+    struct row rows[STORE_KEYS];
+    memcpy(rows, engine_of(server)->rows, sizeof(rows));
+    cluster_note(cluster, "  the disk of %s is refused", server->machine.name);
+    store->counts.refused_disks++;
+    if (admission == MUST_ADMIT && store->is_strict) {
+        store_report(store, FINDING_WRONG_REFUSAL, "%s is refused, although it was only removed",
+                     server->machine.name);
+    }
+    if (engine_of(server)->deleted_rows > 0) {
+        store_report(store, FINDING_WRONG_REFUSAL, "%s has deleted keys, and is then refused",
+                     server->machine.name);
+    }
+    act_stop(cluster, server, STOP_KILL);
+    cluster_wait(cluster, between(&cluster->random, 0, 5));
+    step_declare_disk(cluster, server, rows);
+}
+
+void step_admit(struct cluster *cluster, struct server *server, enum admission admission) {
+    struct store *store = store_of(cluster);
+    const uint32_t polls = ADMISSION_PATIENCE * cluster->shape.period_ms / POLL_MS;
+    store->counts.old_disks++;
+    engine_of(server)->arrivals = engine_of(server)->deleted_rows = 0;
+    engine_of(server)->fatal_delete =
+        chance(&cluster->random, 40) ? between(&cluster->random, 1, 20) : 0;
+    for (uint32_t i = 0; i < polls && !is_admitted(store, server); i++) {
+        const struct engine *engine = engine_of(server);
+        const uint64_t deleted_rows = engine->deleted_rows;
+        cluster_wait_ms(cluster, POLL_MS);
+        if (admission == MUST_REFUSE && engine->deleted_rows != deleted_rows && store->is_strict) {
+            store_report(store, FINDING_WRONG_REFUSAL, "%s deletes keys that were never refilled",
+                         server->machine.name);
+        }
+        if (engine->is_refused) {
+            handle_refusal(cluster, server, admission);
+            return;
+        }
+        if (engine->is_hung) {
+            cluster_note(cluster, "  %s is in the middle of deleting", server->machine.name);
+            store->counts.cut_deletes++;
+            act_stop(cluster, server, STOP_POWER);
+            cluster_wait(cluster, between(&cluster->random, 0, DEATH_PERIODS));
+            act_start(cluster, server, DISK_KEPT);
+        }
+    }
+    engine_of(server)->fatal_delete = 0;
+    if (engine_of(server)->is_hung) {
+        step_restart(cluster, (struct servers){.count = 1, .all = {server}});
+    }
+}
+
+void step_boot_old_disk(struct cluster *cluster, struct server *server, enum admission admission) {
+    server->owned_keys = server->kept_keys = 0;
+    store_of(cluster)->tracked_rings = 0;
+    act_start(cluster, server, between(&cluster->random, DISK_KEPT, DISK_MOVED));
+    step_admit(cluster, server, admission);
+}

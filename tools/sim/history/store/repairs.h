@@ -1,0 +1,42 @@
+/* tools/sim/history/store/repairs.h - the steps of which the outages of a quorum store consist:
+ * faults that strike without regard to ok-to-stop, and what the operator does about them. */
+#ifndef TOOLS_SIM_HISTORY_STORE_REPAIRS_H
+#define TOOLS_SIM_HISTORY_STORE_REPAIRS_H
+
+#include "tools/sim/history/cluster/actions.h"
+#include "tools/sim/history/store/store.h"
+
+/* In periods: long enough to be declared dead, also under packet loss. */
+enum { DEATH_PERIODS = 20 };
+
+/* What a strict store must do with an old disk. */
+enum admission { MUST_ADMIT, MAY_REFUSE, MUST_REFUSE };
+
+/* Crashes, partitions or suspends the member, until step_bring_back. */
+void step_take_down(struct cluster *cluster, struct server *server);
+/* Reconnects all members, and starts those that are away, with their disks. */
+void step_bring_back(struct cluster *cluster);
+/* Restarts these members with their disks, and judges what can be read afterwards. */
+void step_restart(struct cluster *cluster, struct servers servers);
+/* In some cases, restarts one or all of the members on side 0. */
+void step_disturb(struct cluster *cluster);
+/* Lets the members' memory of the dead expire, while they are all suspended. */
+void step_skip_hours(struct cluster *cluster);
+
+/* Evicts a member that is down, once it has been declared dead. */
+void step_evict(struct cluster *cluster, struct server *server);
+/* Waits until a member that is down has lost its place, or the removal delay is well over. */
+void step_await_removal(struct cluster *cluster, const struct server *server);
+/* Waits until the ranges of a dead member that has a substitute are refilled. Returns false if that
+ * took an eviction, because the storage policy would not remove it. */
+bool step_await_refill(struct cluster *cluster, struct server *server);
+/* Starts a stopped member whose disk, with these rows, is a snapshot or was refused. The operator
+ * either erases the rows or vouches for them. */
+void step_declare_disk(struct cluster *cluster, struct server *server, const struct row *rows);
+/* Boots a machine that is no longer an owner with its old disk, and perhaps crashes it while it
+ * deletes. If the disk is refused, step_declare_disk follows. */
+void step_boot_old_disk(struct cluster *cluster, struct server *server, enum admission admission);
+/* The same for one that is running already. */
+void step_admit(struct cluster *cluster, struct server *server, enum admission admission);
+
+#endif
