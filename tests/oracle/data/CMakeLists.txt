@@ -1,7 +1,8 @@
 # The data oracle: a replicated store on real runtimes under random faults. See main.c.
 set(DATA_ORACLE_SOURCES
     application.c data_dir.c directed.c faults.c handoffs.c liveness.c member.c network.c older.c
-    only.c safety.c scenario.c tally.c trace.c view.c world.c writes.c)
+    only.c safety.c scenario.c tally.c trace.c view.c world.c writes.c
+    quorum/requests.c quorum/copies.c quorum/losses.c)
 foreach(name application disks epochs faults fetches gray gray_check history joiners liveness
         messages mistakes model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
@@ -35,6 +36,9 @@ henge_sim_test(data_oracle_storage_policy TIER ci
 # An installed ring keeps a draining member in the next ring, where it takes a write alone.
 henge_sim_test(data_oracle_delayed_drain TIER ci
     PROGRAM data_oracle ARGUMENTS --policy storage --seed 2739 --seeds 2)
+henge_seeds(seeds 10)
+henge_sim_test(data_oracle_quorum_some TIER ci SANITIZED long
+    PROGRAM data_oracle ARGUMENTS --quorum some --seeds ${seeds})
 
 henge_seeds(seeds 60)
 henge_sim_test(data_oracle_managed TIER ci PROGRAM data_oracle ARGUMENTS --managed --seeds ${seeds})

@@ -2,6 +2,9 @@
 #include "tests/oracle/data/application.h"
 #include "tests/oracle/data/data_dir.h"
 #include "tests/oracle/data/member.h"
+#include "tests/oracle/data/quorum/requests.h"
+#include "tests/oracle/data/quorum/copies.h"
+#include "tests/oracle/data/quorum/losses.h"
 #include "tests/oracle/data/safety.h"
 #include "tests/oracle/data/view.h"
 #include "tests/oracle/data/writes.h"
@@ -23,18 +26,32 @@ static void prepare_data_dir(struct member *member) {
           is_kept                ? "its"
           : member->has_data_dir ? "an empty"
                                  : "no");
-    safety_started(member, is_kept);
+    safety_started(member, is_kept && !member->is_empty);
 }
 
 static bool open_transfers(struct member *member) {
+    const enum declarers declarers = world.parameters.declarers;
+    /* A member may gain or lose the option whenever it restarts. */
+    member->declares_quorum = declarers == DECLARERS_ALL ||
+                              (declarers == DECLARERS_SOME && draw_chance(DICE_APPLICATION, 70));
+    member->declares_quorum &= member->has_data_dir;
     const struct henge_transfers_options options = {.size_bytes = sizeof(options),
                                                     .replicas = world.parameters.replicas,
                                                     .fetches_max = world.parameters.fetches_max,
                                                     .settle_ms = world.parameters.settle_ms,
-                                                    .keep_ms = world.parameters.keep_ms};
+                                                    .keep_ms = world.parameters.keep_ms,
+                                                    .is_empty = member->is_empty,
+                                                    .has_quorum_writes = member->declares_quorum,
+                                                    .is_restored = member->is_restored};
     trace(member, "creates its transfers");
-    require(henge_transfers_create(member->node, &options, &member->transfers),
-            "henge_transfers_create");
+    const enum henge_status status =
+        henge_transfers_create(member->node, &options, &member->transfers);
+    if (status == HENGE_CONFLICT) {
+        losses_refused(member);
+        return false;
+    }
+    require(status, "henge_transfers_create");
+    member->is_empty = member->is_restored = false;
     return true;
 }
 
@@ -77,7 +94,7 @@ static void read_source(struct member *member, struct fetch *fetch, const struct
                              henge_transfers_has(source->transfers, fetch->after, fetch->until);
     for (uint32_t key = 0; key < KEYS; key++) {
         if (key_is_in(key, fetch->after, fetch->until)) {
-            member->disk[key] |= source->disk[key];
+            member_merge(member, key, source->disk[key], source->tombstones[key]);
             member->is_excused[key] |= source->is_excused[key];
         }
     }
@@ -111,7 +128,8 @@ static bool has_arrived(const struct member *member, const struct fetch *fetch,
     if (world.parameters.is_naive) {
         return has_read_all;
     }
-    return set_count(fetch->complete) >= 2 || (has_read_all && event->sources_down == 0);
+    return set_count(fetch->complete) >= event->sources_needed ||
+           (has_read_all && event->sources_down == 0);
 }
 
 static void advance(struct member *member, struct fetch *fetch) {
@@ -194,10 +212,12 @@ static void on_delete(struct member *member, const struct henge_transfer_event *
                       uint64_t polled_view) {
     /* A view that was published during the poll may not have been taken into account yet. */
     const bool is_same_view = view_statuses(member).view_number == polled_view;
+    /* A disk that has stopped being a holder is emptied, even if it owns keys again. */
+    const bool is_reset = henge_transfers_get_state(member->transfers) == HENGE_TRANSFERS_CHECKING;
     trace_range(member, event->after, event->until, "DELETE");
     for (uint32_t key = 0; key < KEYS; key++) {
         if (key_is_in(key, event->after, event->until)) {
-            if (is_same_view) {
+            if (is_same_view && !is_reset) {
                 safety_check_delete(member, key);
             }
             safety_erase(member, key, "DELETE");
@@ -251,6 +271,11 @@ static void poll_transfers(struct member *member) {
     }
     require(henge_transfers_poll(member->transfers, world_now_ns(), &member->poll_due_ns),
             "henge_transfers_poll");
+    if (henge_transfers_get_state(member->transfers) == HENGE_TRANSFERS_REFUSED) {
+        trace(member, "its disk is refused");
+        member_stop(member, STOP_CLOSE, world.now_ms + RETRY_MS);
+        return; /* its next start fails too, and calls the operator */
+    }
     handle_events(member, statuses.view_number);
     if (member->transfers != NULL) {
         safety_check_has(member);
@@ -279,6 +304,11 @@ static void run(struct member *member) {
 static void tick(void) {
     if (world.takes_writes) {
         writes_submit();
+    }
+    if (world.takes_writes && world_keeps_quorums()) {
+        losses_tick();
+        copies_track();
+        requests_tick();
     }
 }
 

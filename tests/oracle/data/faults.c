@@ -158,9 +158,17 @@ void faults_outlast_tombstones(struct member *member) {
 
 /* --- The operator --- */
 
+bool faults_may_change_ring(const struct member *witness) {
+    if (!world_keeps_quorums()) {
+        return true;
+    }
+    const member_set roster = world_roster();
+    return (roster & ~staying()) == 0 && (roster & ~view_statuses(witness).active) == 0;
+}
+
 void faults_join(struct member *member) {
-    (void)member;
-    if (world.stores_used < STORES_MAX && set_count(world_roster()) < STORES_AT_ONCE_MAX) {
+    if (faults_may_change_ring(member) && world.stores_used < STORES_MAX &&
+        set_count(world_roster()) < STORES_AT_ONCE_MAX) {
         tally("members", "new");
         member_add(world.stores_used, 0);
         trace(&world.members[world.stores_used - 1], "FAULT new member");
@@ -168,7 +176,8 @@ void faults_join(struct member *member) {
 }
 
 static void drain(struct member *member) {
-    if (!member->should_drain && set_count(staying()) > STAYING_MIN) {
+    if (!member->should_drain && set_count(staying()) > STAYING_MIN &&
+        faults_may_change_ring(member)) {
         trace(member, "FAULT drain");
         member->should_drain = true;
         member->poll_due_ns = 0;
@@ -192,7 +201,9 @@ void faults_set_weight(struct member *member, uint32_t weight, bool is_configure
 
 static void change_weight(struct member *member) {
     const uint32_t weight = roll(WEIGHT_MAX + 1);
-    faults_set_weight(member, weight, roll(2) == 0);
+    if (faults_may_change_ring(member)) {
+        faults_set_weight(member, weight, roll(2) == 0);
+    }
 }
 
 static void set_health(struct member *member, enum henge_health health) {
@@ -259,8 +270,11 @@ static void install(struct member *installer, enum ring ring, member_set candida
         "henge_node_install_ring");
 }
 
+/* The storage policy, which a quorum store needs, does not apply to an installed ring. */
 static void install_ring(struct member *member) {
-    install(member, (enum ring)roll(RING_COUNT), world_roster());
+    if (!world_keeps_quorums()) {
+        install(member, (enum ring)roll(RING_COUNT), world_roster());
+    }
 }
 
 /* --- Schedules --- */

@@ -103,7 +103,7 @@ static bool is_on_owners(uint32_t key, member_set owners) {
 static bool is_only_on_owners(uint32_t key, member_set owners) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
         const write_set surplus = world.members[i].disk[key] & world.keys[key].acknowledged;
-        if (surplus != 0 && !set_has(owners, i)) {
+        if (surplus != 0 && !set_has(owners, i) && !world.members[i].has_old_disk) {
             return UNMET(fail_writes(FAILURE_SURPLUS, key, surplus,
                                      "%s keeps a write although the owners are %s",
                                      world.members[i].name, text_of_set(owners).chars));
@@ -148,12 +148,16 @@ static void evict_retired_owners(void) {
         }
     }
     for (uint32_t i = 0; i < world.stores_used; i++) {
-        if (set_has(kept, i)) {
+        /* Unless all members declare their quorum, a dead one is a holder until it is evicted. */
+        const bool is_holder =
+            world.members[i].has_old_disk && world.parameters.declarers != DECLARERS_ALL;
+        if (set_has(kept, i) || is_holder) {
             struct member *member = &world.members[__builtin_ctz(roster)];
             tally("members", "evicted after a forgotten leave");
             trace(member, "evicts %s", world.members[i].name);
             member_enter(member);
-            require(henge_node_evict(member->node, world.members[i].name), "henge_node_evict");
+            const enum henge_status status = henge_node_evict(member->node, world.members[i].name);
+            require(is_holder && status == HENGE_NOT_FOUND ? HENGE_OK : status, "henge_node_evict");
         }
     }
 }

@@ -32,6 +32,9 @@ static const char usage[] =
     "  --directed S   run scenario S of handoffs.c or replica/{directed,leases,lists,pages}.c\n"
     "                 instead of random faults\n"
     "  --policy P     in gossip mode, without --directed: ring.policy, cache (default) or storage\n"
+    "  --quorum WHO   like --policy storage, with quorum reads, deletes and lost disks; all, some or\n"
+    "                 none of the members declare their quorum to the transfers\n"
+    "  --careless     with --quorum: only write to quorums, and break the manual's other rules\n"
     "  --partitions   in a managed topology: start with partitions, or convert under faults\n"
     "                 (the default for even seeds, without --directed, --only or --older)\n"
     "  --leases       like --replica, with read leases and drifting clocks; may follow --directed\n"
@@ -102,7 +105,18 @@ static const struct option known[] = {
     {"only", required_argument, NULL, 'o'},   {"partitions", no_argument, NULL, 'p'},
     {"leases", no_argument, NULL, 'l'},       {"damage", no_argument, NULL, 'g'},
     {"older", required_argument, NULL, 'u'},  {"postpone", no_argument, NULL, 'w'},
-    {"policy", required_argument, NULL, 'y'}, {NULL, 0, NULL, 0}};
+    {"policy", required_argument, NULL, 'y'}, {"quorum", required_argument, NULL, 'q'},
+    {"careless", no_argument, NULL, 'c'},     {NULL, 0, NULL, 0}};
+
+/* The options of gossip mode. */
+static bool parse_gossip_option(int option, struct text *mode) {
+    if (option == 'c') {
+        text_append(mode, " --careless");
+        return world.parameters.is_careless = true;
+    }
+    text_append(mode, " --%s %s", option == 'y' ? "policy" : "quorum", optarg);
+    return (option == 'y' ? scenario_set_policy : scenario_set_declarers)(optarg);
+}
 
 static bool parse_options(int argc, char **argv, struct options *options) {
     bool is_valid = true, has_seed = false;
@@ -133,9 +147,8 @@ static bool parse_options(int argc, char **argv, struct options *options) {
             options->run = replica_scenario_run;
             text_append(&options->mode, " --older %s", optarg);
             is_valid = older_load(optarg);
-        } else if (option == 'y') {
-            text_append(&options->mode, " --policy %s", optarg);
-            is_valid = scenario_set_policy(optarg);
+        } else if (option == 'y' || option == 'q' || option == 'c') {
+            is_valid = parse_gossip_option(option, &options->mode);
         } else if (option == 'o') {
             text_append(&options->mode, " --only %s", optarg);
             is_valid = only_add(optarg);
@@ -162,6 +175,8 @@ static bool parse_options(int argc, char **argv, struct options *options) {
         options->run != scenario_run && !only_is_set() && !older_is_loaded() && !is_directed;
     is_valid &=
         !world.parameters.has_storage_policy || (options->run == scenario_run && !is_directed);
+    is_valid &= world.parameters.declarers != NO_QUORUM_STORE ? world.parameters.has_storage_policy
+                                                              : !world.parameters.is_careless;
     return is_valid && optind == argc && (!model.wants_partitions || options->run != scenario_run);
 }
 

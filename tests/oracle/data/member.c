@@ -40,6 +40,7 @@ void member_add(uint32_t index, uint64_t delay_ms) {
              index % MEMBERS_MAX);
     if (!is_client(member)) {
         member->weight = 1;
+        member->is_empty = world_keeps_quorums();
         member->has_data_dir = draw(DICE_SCHEDULE, 100) < world.parameters.data_dir_percent;
         world.stores_used = index + 1;
     }
@@ -244,14 +245,27 @@ static bool is_application_due(const struct member *member) {
            (member->poll_due_ns <= world_now_ns() || member->copy_due_ms <= world.now_ms);
 }
 
+/* The store opens once the node has joined or the join has timed out. But new members that have met
+ * only each other would found a second cluster, so those of a quorum store wait for an old one. */
+static bool may_open(const struct member *member) {
+    if (!member->is_empty || world.acknowledged == 0) {
+        return world.parameters.opens_early || member->timeout_ms <= world.now_ms ||
+               set_count(view_statuses(member).alive) > 1;
+    }
+    const member_set alive = view_statuses(member).alive;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        if (set_has(alive, i) && !world.members[i].is_empty) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The application polls only when the API requires it, so that a lost wake-up shows. */
 static void run(struct member *member) {
     poll_runtime(member);
     trace_view(member);
-    /* The store opens once the node has joined or the join has timed out. */
-    if (member->state == MEMBER_STARTING &&
-        (world.parameters.opens_early || member->timeout_ms <= world.now_ms ||
-         set_count(view_statuses(member).alive) > 1)) {
+    if (member->state == MEMBER_STARTING && may_open(member)) {
         member->state = MEMBER_SERVING;
         member->runtime_due_ns = 0;
         if (!is_client(member)) {

@@ -1,6 +1,7 @@
 /* tests/oracle/data/only.c - see only.h. */
 #include "tests/oracle/data/only.h"
 #include "tests/oracle/data/managed/faults.h"
+#include "tests/oracle/data/quorum/losses.h"
 #include "tests/oracle/data/replica/faults.h"
 #include <string.h>
 
@@ -32,8 +33,8 @@ static bool is_fault(const char *name, const struct fault *faults) {
 bool only_add(const char *name) {
     if (names_count == NAMES_MAX ||
         !(is_among(name, checks, sizeof(checks) / sizeof(checks[0])) ||
-          is_fault(name, gossip_faults) || is_fault(name, managed_faults) ||
-          is_fault(name, replica_faults))) {
+          is_fault(name, gossip_faults) || is_fault(name, disk_faults) ||
+          is_fault(name, managed_faults) || is_fault(name, replica_faults))) {
         return false;
     }
     names[names_count++] = name;

@@ -21,9 +21,9 @@ void safety_erase(struct member *member, uint32_t key, const char *event) {
     write_set lost = member->disk[key] & world.keys[key].acknowledged;
     world.deleted += member->disk[key] != 0;
     member->has_deleted[key] |= (member->disk[key] & world.keys[key].settled) != 0;
-    member->disk[key] = 0;
+    member->disk[key] = member->tombstones[key] = 0;
     for (uint32_t i = 0; i < world.stores_used; i++) {
-        lost &= ~world.members[i].disk[key];
+        lost &= world.members[i].has_old_disk ? UINT64_MAX : ~world.members[i].disk[key];
     }
     if (lost != 0) {
         fail_writes(FAILURE_LOST, key, lost, "%s on %s removed the last copy", event, member->name);

@@ -5,6 +5,8 @@
 #include "tests/oracle/data/faults.h"
 #include "tests/oracle/data/liveness.h"
 #include "tests/oracle/data/member.h"
+#include "tests/oracle/data/quorum/copies.h"
+#include "tests/oracle/data/quorum/losses.h"
 #include "tests/oracle/data/safety.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
@@ -15,7 +17,7 @@ enum { SETTLED_QUIET_MS = 4000, FINAL_QUIET_MS = 10000 };
 enum { STORAGE_DELAY_MS = 600000, STORAGE_TOLERANCE_MS = 20000 }; /* the policy's defaults */
 
 static const struct directed *directed;
-static uint32_t rounds_done;
+static uint32_t rounds_done, disk_kinds;
 
 bool scenario_direct(const char *name) {
     directed = directed_find(handoff_scenarios, name);
@@ -25,6 +27,14 @@ bool scenario_direct(const char *name) {
 bool scenario_set_policy(const char *name) {
     world.parameters.has_storage_policy = strcmp(name, "storage") == 0;
     return world.parameters.has_storage_policy || strcmp(name, "cache") == 0;
+}
+
+bool scenario_set_declarers(const char *name) {
+    world.parameters.has_storage_policy = true;
+    world.parameters.declarers = strcmp(name, "all") == 0    ? DECLARERS_ALL
+                                 : strcmp(name, "some") == 0 ? DECLARERS_SOME
+                                                             : DECLARERS_NONE;
+    return world.parameters.declarers != DECLARERS_NONE || strcmp(name, "none") == 0;
 }
 
 static uint32_t between(uint32_t low, uint32_t high) {
@@ -53,12 +63,29 @@ static void choose_parameters(struct parameters *chosen) {
     chosen->uses_quorums = chance(35);
     chosen->is_fenced = chance(30) || chosen->uses_quorums;
     chosen->is_naive = chance(20);
-    chosen->clients = chance(92) ? 0 : 1 + chance(25); /* they make a run several times slower */
+    chosen->clients = chance(92) ? 0 : 1U + chance(25); /* they make a run several times slower */
     chosen->has_lone_writes = chance(50);
     if (chosen->has_storage_policy) { /* with the defaults, few faults would last long enough */
         chosen->removal_delay_ms = chance(15) ? STORAGE_DELAY_MS : between(0, 10000);
         chosen->tolerance_ms = chance(20) ? STORAGE_TOLERANCE_MS : between(0, 5000);
         chosen->stores = chance(50) ? chosen->stores : between(8, STORES_AT_ONCE_MAX);
+    }
+}
+
+/* What docs/transfers.md asks of a quorum store. */
+static void follow_quorum_rules(struct parameters *chosen) {
+    chosen->uses_quorums = chosen->is_fenced = true;
+    chosen->has_lone_writes = chosen->is_naive = false;
+    if (!chosen->is_careless) {
+        chosen->replicas = 3;
+        chosen->stores = between(3, 8); /* replacements need names */
+        chosen->awaits_data = true;
+        chosen->data_dir_percent = 100;
+        chosen->wipe_percent = 0;
+        chosen->clients = 0;
+        /* A minority notices a partition before it is removed. */
+        chosen->removal_delay_ms = between(15000, 25000);
+        chosen->tolerance_ms = between(0, 5000);
     }
 }
 
@@ -96,7 +123,7 @@ static bool form_cluster(void) {
     for (uint32_t i = 0; i < world.parameters.stores; i++) {
         member_add(i, between(0, spread_ms));
     }
-    world.takes_writes = chance(20);
+    world.takes_writes = chance(20) && !world_keeps_quorums();
     if (!liveness_converge(SETTLED_QUIET_MS)) {
         return false;
     }
@@ -155,12 +182,21 @@ static bool run_round(uint32_t kinds, uint64_t quiet_ms) {
     if (!survives_one_death()) {
         return false;
     }
+    if (world_keeps_quorums()) {
+        losses_begin_round();
+    }
     for (uint32_t count = between(1, 8); count > 0; count--) {
         faults_inject(gossip_faults, kinds);
+        if (disk_kinds != 0 && chance(40)) {
+            faults_inject(disk_faults, disk_kinds);
+        }
         world_run(between(0, longest_gap_ms[between(0, 3)]));
     }
     world_run(between(0, 15000));
     tally_dead_owners();
+    if (world_keeps_quorums() && world.parameters.declarers == DECLARERS_ALL && chance(60)) {
+        copies_require_readable();
+    }
     faults_end();
     rounds_done++;
     return liveness_converge(quiet_ms);
@@ -196,11 +232,17 @@ void scenario_run(void) {
         return;
     }
     choose_parameters(&world.parameters);
+    if (world.parameters.declarers != NO_QUORUM_STORE) {
+        follow_quorum_rules(&world.parameters);
+    }
     trace_parameters(&world.parameters);
     const uint32_t kinds = faults_choose_kinds(gossip_faults);
-    const bool has_two_rounds = chance(25);
-    if (form_cluster() && (!has_two_rounds || run_round(kinds, SETTLED_QUIET_MS))) {
-        (void)run_round(kinds, FINAL_QUIET_MS);
+    disk_kinds = world_keeps_quorums() ? faults_choose_kinds(disk_faults) : 0;
+    /* An old disk is most dangerous a round after it was given up. */
+    uint32_t rounds = world_keeps_quorums() ? between(2, 3) : 1U + chance(25);
+    for (bool is_sound = form_cluster(); is_sound && rounds > 0; rounds--) {
+        is_sound = run_round(kinds, rounds > 1 ? SETTLED_QUIET_MS : FINAL_QUIET_MS);
     }
+    losses_end();
     member_stop_all();
 }

@@ -11,5 +11,7 @@ bool scenario_direct(const char *name);
 bool scenario_set_policy(const char *name);
 /* Records what fails in `failures` (trace.h). */
 void scenario_run(void);
+/* Runs a quorum store, which "all", "some" or "none" of the members declare. */
+bool scenario_set_declarers(const char *name);
 
 #endif

@@ -10,10 +10,11 @@
 struct trace_options tracing = {.key = KEYS_MAX};
 uint32_t failures;
 const char *const failure_names[FAILURE_COUNT] = {
-    "lost",   "incomplete", "sources",      "api",     "rereplication", "membership",
-    "stuck",  "missing",    "surplus",      "fetches", "history",       "fencing",
-    "epochs", "tokens",     "moved",        "outcome", "unavailable",   "throughput",
-    "memory", "unlisted",   "precondition", "aborted"};
+    "lost",       "incomplete", "sources",       "api",          "stale",
+    "revived",    "majorities", "rereplication", "membership",   "stuck",
+    "missing",    "surplus",    "fetches",       "history",      "fencing",
+    "epochs",     "tokens",     "moved",         "outcome",      "unavailable",
+    "throughput", "memory",     "unlisted",      "precondition", "aborted"};
 
 #define APPEND_ARGUMENTS(text, format)                                                             \
     do {                                                                                           \

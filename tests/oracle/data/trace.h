@@ -9,6 +9,9 @@ enum failure {
     FAILURE_INCOMPLETE,    /* henge_transfers_has is true, but settled writes are missing */
     FAILURE_SOURCES,       /* a FETCH has no sources, although a holder is dead */
     FAILURE_API,           /* a rule of transfers.h or topology.h is broken */
+    FAILURE_STALE,         /* quorum: a read misses an acknowledged write */
+    FAILURE_REVIVED,       /* quorum: a read returns a deleted write */
+    FAILURE_MAJORITIES,    /* quorum: only one of a node and its store has a majority */
     FAILURE_REREPLICATION, /* a dead member's ranges are not restored without it */
     FAILURE_MEMBERSHIP,    /* the views do not converge */
     FAILURE_STUCK,         /* a join, drain or fetch does not finish */
@@ -21,7 +24,7 @@ enum failure {
     FAILURE_TOKENS,        /* managed: since_epoch breaks a rule of primary.h */
     FAILURE_MOVED,         /* managed: data moves needlessly */
     FAILURE_OUTCOME,       /* replica: an outcome is late, wrong or a needless failure */
-    FAILURE_UNAVAILABLE,   /* managed: a fault that persists keeps keys unavailable */
+    FAILURE_UNAVAILABLE,   /* managed, quorum: a fault that persists keeps keys unavailable */
     FAILURE_THROUGHPUT,    /* replica: it does not return after a fault */
     FAILURE_MEMORY,        /* replica: it exceeds the limit, or is not released */
     FAILURE_UNLISTED,      /* replica: an unsettled record is neither listed nor in the gap */

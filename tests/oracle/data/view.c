@@ -55,6 +55,16 @@ bool view_is_replica(const struct member *member, uint32_t key) {
     return is_replica;
 }
 
+bool view_is_settled(const struct member *member, uint32_t key) {
+    const struct henge_view *view;
+    const uint64_t hash = world.keys[key].hash;
+    henge_reader_begin(member->reader, &view);
+    const bool is_settled =
+        henge_transfers_view_is_settled(member->transfers, view, hash - 1, hash);
+    henge_reader_end(member->reader);
+    return is_settled;
+}
+
 struct statuses view_statuses(const struct member *member) {
     const struct henge_view *view;
     struct henge_member listed;

@@ -25,6 +25,7 @@ uint32_t view_index_of(const char *name);
 struct owners view_owners(const struct member *member, uint32_t key);
 /* Whether the member is an owner or a pending owner of the key. */
 bool view_is_replica(const struct member *member, uint32_t key);
+bool view_is_settled(const struct member *member, uint32_t key);
 struct statuses view_statuses(const struct member *member);
 /* NULL: the view has no member in this slot. */
 struct member *view_member(const struct member *member, uint32_t slot);

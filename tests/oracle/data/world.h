@@ -4,6 +4,8 @@
  * only. Every write is one bit of its key, so a later write cannot mask the loss of an earlier one.
  * The store has no hinted handoff or anti-entropy: data moves only when henge says so.
  *
+ * With --quorum, it also reads and deletes, and loses disks: see quorum/requests.h.
+ *
  * With --managed, another store runs on the same hosts and network: see managed/model.h. With
  * --replica, that store is henge/replica.h itself: see replica/application.h.
  *
@@ -43,6 +45,9 @@ static inline uint32_t set_count(member_set set) {
     return (uint32_t)__builtin_popcount(set);
 }
 
+/* Which members declare their quorum to the transfers. */
+enum declarers { NO_QUORUM_STORE, DECLARERS_NONE, DECLARERS_SOME, DECLARERS_ALL };
+
 /* What a seed chooses for the whole run. */
 struct parameters {
     uint32_t stores, clients, replicas, zones, vnodes, token_choices;
@@ -58,6 +63,8 @@ struct parameters {
     bool is_fenced;       /* requests are rejected unless both sides have the same rings */
     bool has_lone_writes; /* some writes are acknowledged by one owner, and reach no other */
     bool is_naive;        /* the application ignores sources_down */
+    enum declarers declarers;
+    bool is_careless; /* a quorum store has the settings and the operator of any other */
 };
 
 enum member_state {
@@ -93,7 +100,12 @@ struct member {
     bool is_powered_off; /* connections to it time out instead of being refused */
     bool has_other_salt; /* while it is misconfigured */
     bool should_drain;
-    bool is_retired; /* it was drained, and its disk is gone */
+    bool is_retired; /* it was drained, and its disk is gone, or it was given up */
+    /* With --quorum. */
+    bool declares_quorum;       /* in this process */
+    bool is_empty, is_restored; /* what its next store is told about its disk */
+    bool has_old_disk;          /* it was given up, and may boot again */
+    bool may_be_refused;        /* it has done so, and henge has not accepted its disk yet */
 
     /* On the model's clock. */
     uint64_t start_ms;   /* DOWN: the next start */
@@ -108,7 +120,7 @@ struct member {
     struct henge_reader *reader;
     struct henge_transfers *transfers;
     struct fetch fetches[2 * FETCHES_MAX];
-    write_set disk[KEYS];
+    write_set disk[KEYS], tombstones[KEYS];
 
     /* What the member can know about the last settled point: see safety.c. */
     bool is_witness, is_informed;
@@ -135,6 +147,9 @@ struct key {
         lone; /* must never be lost, but henge has no reason to copy them to the other owners */
     write_set settled; /* was on all owners at the last settled point */
     member_set settled_owners;
+    write_set deleted;   /* must never be read again */
+    write_set revivable; /* except these, which were deleted when a disk was restored with them */
+    member_set kept;     /* see quorum/copies.h */
 };
 
 /* Independent random streams, so that a change in henge disturbs a seed's schedule little. */
@@ -203,6 +218,17 @@ static inline void world_run_ticks(uint64_t count) {
 
 /* The storage members that have been started and have not been drained. */
 member_set world_roster(void);
+
+/* Whether the store follows the rules for quorums, so that its reads can be judged. */
+static inline bool world_keeps_quorums(void) {
+    return world.parameters.declarers != NO_QUORUM_STORE && !world.parameters.is_careless;
+}
+
+static inline void member_merge(struct member *member, uint32_t key, write_set records,
+                                write_set tombstones) {
+    member->tombstones[key] |= tombstones;
+    member->disk[key] = (member->disk[key] | records) & ~member->tombstones[key];
+}
 
 static inline bool key_is_in(uint32_t key, uint64_t after, uint64_t until) {
     return after == until || world.keys[key].hash - after - 1 < until - after;

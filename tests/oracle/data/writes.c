@@ -17,17 +17,33 @@ bool writes_can_ask(const struct member *from, const struct member *to) {
 }
 
 /* Rule 5 of docs/transfers.md: with quorums, only a member that sees a majority serves. */
-static bool accepts(const struct member *member, uint32_t key) {
-    return view_is_replica(member, key) &&
-           (!world.parameters.uses_quorums || henge_transfers_sees_majority(member->transfers));
+bool writes_is_serving(const struct member *member) {
+    return henge_transfers_sees_majority(member->transfers) &&
+           henge_transfers_get_state(member->transfers) >= HENGE_TRANSFERS_INCOMPLETE;
 }
 
-static bool is_acknowledged(const struct owners *owners, member_set accepted) {
+static bool accepts(const struct member *member, uint32_t key) {
+    return view_is_replica(member, key) &&
+           (!world.parameters.uses_quorums || writes_is_serving(member));
+}
+
+bool writes_is_acknowledged(const struct owners *owners, member_set accepted) {
     if (!world.parameters.uses_quorums) {
         return (owners->alive & ~accepted) == 0;
     }
     return set_count(accepted & owners->current) >= writes_quorum() &&
            set_count(accepted & owners->next) >= writes_quorum();
+}
+
+member_set writes_lose_one(member_set targets) {
+    if (!world_keeps_quorums() || targets == 0 || draw_chance(DICE_WRITES, 50)) {
+        return targets;
+    }
+    member_set rest = targets;
+    for (uint32_t skipped = draw(DICE_WRITES, set_count(targets)); skipped > 0; skipped--) {
+        rest &= rest - 1;
+    }
+    return targets & ~set_of((uint32_t)__builtin_ctz(rest));
 }
 
 static void coordinate(const struct member *coordinator, uint32_t key) {
@@ -36,7 +52,7 @@ static void coordinate(const struct member *coordinator, uint32_t key) {
     const write_set write = UINT64_C(1) << number;
     const bool is_lone = world.parameters.has_lone_writes && draw(DICE_WRITES, 4) == 0 &&
                          set_has(owners.current & owners.next, coordinator->index);
-    const member_set targets = is_lone ? set_of(coordinator->index) : owners.alive;
+    const member_set targets = is_lone ? set_of(coordinator->index) : writes_lose_one(owners.alive);
     member_set accepted = 0;
     for (uint32_t i = 0; i < world.stores_used; i++) {
         struct member *replica = &world.members[i];
@@ -45,8 +61,8 @@ static void coordinate(const struct member *coordinator, uint32_t key) {
             accepted |= set_of(i);
         }
     }
-    const bool is_done =
-        set_has(accepted, coordinator->index) && (is_lone || is_acknowledged(&owners, accepted));
+    const bool is_done = set_has(accepted, coordinator->index) &&
+                         (is_lone || writes_is_acknowledged(&owners, accepted));
     world.keys[key].lone |= is_lone ? write : 0;
     if (is_done) {
         world.keys[key].acknowledged |= write;

@@ -2,12 +2,18 @@
 #ifndef TESTS_ORACLE_DATA_WRITES_H
 #define TESTS_ORACLE_DATA_WRITES_H
 
-#include "tests/oracle/data/world.h"
+#include "tests/oracle/data/view.h"
 
 /* A random member coordinates a write to a key of which it is a replica. Writes take no time. */
 void writes_submit(void);
 /* Whether `to` answers a request of `from` now. */
 bool writes_can_ask(const struct member *from, const struct member *to);
 uint32_t writes_quorum(void);
+
+/* Whether a member of a store with quorums may answer requests. */
+bool writes_is_serving(const struct member *member);
+/* With quorums, half of the writes miss one of their targets. Returns the others. */
+member_set writes_lose_one(member_set targets);
+bool writes_is_acknowledged(const struct owners *owners, member_set accepted);
 
 #endif

@@ -1,0 +1,109 @@
+/* tests/oracle/data/quorum/copies.c - see copies.h. */
+#include "tests/oracle/data/quorum/copies.h"
+#include "tests/oracle/data/member.h"
+#include "tests/oracle/data/quorum/requests.h"
+#include "tests/oracle/data/tally.h"
+#include "tests/oracle/data/view.h"
+#include "tests/oracle/data/writes.h"
+
+enum { CHECK_MS = 1000, SETTLE_MS = 5000, DEADLINE_MS = 90000 };
+
+/* Each member's current owners of every key, and the rings for which they were looked up. */
+static member_set owners_for[STORES_MAX][KEYS];
+static uint64_t rings_for[STORES_MAX];
+
+static bool has_majority(const struct member *member) {
+    return member_is_responsive(member) && henge_node_has_majority(member->node);
+}
+
+/* A member's own ring does not count against it, since it starts as JOINING there. */
+static void find_owners(member_set owners_out[KEYS]) {
+    for (uint32_t key = 0; key < KEYS; key++) {
+        owners_out[key] = UINT32_MAX;
+    }
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        const struct member *member = &world.members[i];
+        if (!has_majority(member)) {
+            continue;
+        }
+        const bool is_new = rings_for[i] != view_rings(member);
+        rings_for[i] = view_rings(member);
+        for (uint32_t key = 0; key < KEYS; key++) {
+            owners_for[i][key] = is_new ? view_owners(member, key).current : owners_for[i][key];
+            owners_out[key] &= owners_for[i][key] | set_of(i);
+        }
+    }
+}
+
+void copies_track(void) {
+    member_set owners[KEYS], majority = 0;
+    find_owners(owners);
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        majority |= has_majority(&world.members[i]) ? set_of(i) : 0;
+    }
+    for (uint32_t key = 0; key < KEYS; key++) {
+        struct key *state = &world.keys[key];
+        state->kept &= owners[key];
+        for (member_set left = owners[key] & majority & ~state->kept; left != 0; left &= left - 1) {
+            const uint32_t i = (uint32_t)__builtin_ctz(left);
+            if (set_has(owners_for[i][key], i) &&
+                henge_transfers_has(world.members[i].transfers, state->hash - 1, state->hash)) {
+                state->kept |= set_of(i);
+            }
+        }
+    }
+}
+
+static bool can_read_all(const struct member *member, member_set up, bool is_overdue) {
+    if (henge_transfers_sees_majority(member->transfers) != has_majority(member)) {
+        if (is_overdue) {
+            fail(FAILURE_MAJORITIES, "only the %s of %s has a majority",
+                 has_majority(member) ? "node" : "store", member->name);
+        }
+        return false;
+    }
+    for (uint32_t key = 0; key < KEYS && has_majority(member); key++) {
+        const struct owners owners = view_owners(member, key);
+        const member_set intact = world.keys[key].kept & owners.current & up;
+        if (set_count(intact) >= writes_quorum() &&
+            set_count(owners.next & up) >= writes_quorum() && !requests_read(member, key)) {
+            if (is_overdue) {
+                fail(FAILURE_UNAVAILABLE, "%s cannot read key %u, although %s have kept it",
+                     member->name, key, text_of_set(intact).chars);
+            }
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_readable(bool is_overdue) {
+    member_set up = 0;
+    bool has_any = false, is_fine = true;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        up |= member_is_responsive(&world.members[i]) ? set_of(i) : 0;
+        has_any |= has_majority(&world.members[i]);
+    }
+    for (uint32_t i = 0; i < world.stores_used && is_fine; i++) {
+        is_fine = !set_has(up, i) || can_read_all(&world.members[i], up, is_overdue);
+    }
+    if (is_fine) {
+        tally("outages that were judged", has_any ? "with a majority" : "without");
+    }
+    return is_fine;
+}
+
+void copies_require_readable(void) {
+    trace(NULL, "FAULTS END, but the members that are down stay down");
+    world.network_heals_ms = 0;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        struct member *member = &world.members[i];
+        member->paused_until_ms = member->stalled_until_ms = 0;
+        /* Some restart, as in the outage of one member during the restart of another. */
+        member->start_ms = draw_chance(DICE_SCHEDULE, 50) ? NEVER : world.now_ms;
+    }
+    world_run(SETTLE_MS);
+    for (uint32_t ms = 0; !is_readable(ms >= DEADLINE_MS) && ms < DEADLINE_MS; ms += CHECK_MS) {
+        world_run(CHECK_MS);
+    }
+}

@@ -1,0 +1,16 @@
+/* tests/oracle/data/quorum/copies.h - what must be readable while members are down. A disk keeps
+ * its copy of a key from the moment that it is complete, until it is lost or the ring of any member
+ * with a majority gives the key to others. */
+#ifndef TESTS_ORACLE_DATA_QUORUM_COPIES_H
+#define TESTS_ORACLE_DATA_QUORUM_COPIES_H
+
+#include "tests/oracle/data/world.h"
+
+/* Updates each member's has_kept. Call it in every tick. */
+void copies_track(void);
+/* Ends all faults, except that the members that are down stay down. Then waits until each store and
+ * its node agree on whether they have a majority, and each member that has one can read every key
+ * of which a quorum of owners are up and have kept their copies. */
+void copies_require_readable(void);
+
+#endif

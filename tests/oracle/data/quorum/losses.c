@@ -1,0 +1,165 @@
+/* tests/oracle/data/quorum/losses.c - see losses.h. */
+#include "tests/oracle/data/quorum/losses.h"
+#include "tests/oracle/data/data_dir.h"
+#include "tests/oracle/data/member.h"
+#include "tests/oracle/data/safety.h"
+#include "tests/oracle/data/tally.h"
+#include "tests/oracle/data/view.h"
+#include <string.h>
+
+static bool has_lost_disk;
+static struct {
+    struct member *member; /* NULL: there is none */
+    struct saved_file *files;
+    write_set disk[KEYS], tombstones[KEYS];
+} snapshot;
+static uint64_t eviction_ms[STORES_MAX]; /* 0: none is planned */
+
+void losses_end(void) {
+    data_dir_discard(snapshot.files);
+    snapshot.files = NULL;
+    snapshot.member = NULL;
+}
+
+void losses_begin_round(void) {
+    struct member *member = faults_pick_member();
+    has_lost_disk = false;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        world.members[i].may_be_refused = false;
+    }
+    if (snapshot.member == NULL && member != NULL) {
+        snapshot.member = member;
+        snapshot.files = data_dir_save(member_data_dir(world.directory, member->index).chars);
+        memcpy(snapshot.disk, member->disk, sizeof(member->disk));
+        memcpy(snapshot.tombstones, member->tombstones, sizeof(member->tombstones));
+    }
+}
+
+static void forget_copies(const struct member *member) {
+    for (uint32_t key = 0; key < KEYS; key++) {
+        world.keys[key].kept &= ~set_of(member->index);
+    }
+}
+
+static void erase(struct member *member) {
+    for (uint32_t key = 0; key < KEYS; key++) {
+        safety_erase(member, key, "the loss of the disk");
+    }
+    forget_copies(member);
+    member->is_empty = true;
+}
+
+/* The operator either erases the keys, but not henge's files, or vouches for them. */
+static void declare(struct member *member) {
+    member->is_restored = draw_chance(DICE_SCHEDULE, 35);
+    tally("snapshots and refused disks", member->is_restored ? "vouched for" : "erased");
+    trace(member, "FAULT the operator %s its keys", member->is_restored ? "vouches for" : "erases");
+    for (uint32_t key = 0; key < KEYS && member->is_restored; key++) {
+        world.keys[key].revivable |= member->disk[key] & ~world.keys[key].acknowledged;
+    }
+    if (!member->is_restored) {
+        erase(member);
+    }
+}
+
+void losses_refused(struct member *member) {
+    tally("disks", "refused");
+    /* Without the other rules, a member can lose its state, or be forgotten by all. */
+    if (!member->may_be_refused && world_keeps_quorums()) {
+        fail(FAILURE_API, "the disk of %s is refused, but was never given up", member->name);
+    }
+    if (world_keeps_quorums()) {
+        declare(member);
+    } else {
+        member->is_restored = true;
+    }
+}
+
+/* Returns false if the round has had its loss. */
+static bool power_off(struct member *member, const char *fault, uint64_t until_ms) {
+    if (has_lost_disk || member->should_drain || !member_is_responsive(member)) {
+        return false;
+    }
+    has_lost_disk = true;
+    tally("disks", fault);
+    trace(member, "FAULT its disk is %s", fault);
+    member_stop(member, STOP_POWER_LOSS, until_ms);
+    forget_copies(member);
+    return true;
+}
+
+static void empty_disk(struct member *member) {
+    if (power_off(member, "emptied", faults_end_ms())) {
+        erase(member);
+        member->starts = 0; /* so it gets an empty data_dir */
+    }
+}
+
+static void restore_snapshot(struct member *member) {
+    member = snapshot.member;
+    if (member != NULL && power_off(member, "restored", faults_end_ms())) {
+        data_dir_restore(member_data_dir(world.directory, member->index).chars, snapshot.files);
+        memcpy(member->disk, snapshot.disk, sizeof(member->disk));
+        memcpy(member->tombstones, snapshot.tombstones, sizeof(member->tombstones));
+        declare(member);
+        snapshot.files = NULL;
+        snapshot.member = NULL;
+    }
+}
+
+/* Returns whether it has. */
+static bool give_up(struct member *member, const char *fault) {
+    if (world.stores_used == STORES_MAX || set_count(world_roster()) == STORES_AT_ONCE_MAX ||
+        !faults_may_change_ring(member) || !power_off(member, fault, NEVER)) {
+        return false;
+    }
+    member->is_retired = member->should_drain = member->has_old_disk = true;
+    member->is_witness = false;
+    member_add(world.stores_used, 0);
+    return true;
+}
+
+static void replace_machine(struct member *member) {
+    (void)give_up(member, "replaced");
+}
+
+static void evict_machine(struct member *member) {
+    if (give_up(member, "evicted")) {
+        eviction_ms[member->index] = faults_end_ms();
+    }
+}
+
+static void boot_old_disk(struct member *member) {
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        member = &world.members[i];
+        if (member->has_old_disk && set_count(world_roster()) < STORES_AT_ONCE_MAX) {
+            tally("disks", "booted again");
+            trace(member, "FAULT it boots with its old disk");
+            member->is_retired = member->should_drain = member->has_old_disk = false;
+            member->may_be_refused = true;
+            member->start_ms = world.now_ms;
+            eviction_ms[i] = 0;
+            return;
+        }
+    }
+}
+
+const struct fault disk_faults[] = {
+    FAULT(empty_disk, 1, 1, 50),      FAULT(restore_snapshot, 1, 1, 50),
+    FAULT(replace_machine, 1, 1, 60), FAULT(evict_machine, 1, 1, 60),
+    FAULT(boot_old_disk, 2, 1, 90),   {NULL, NULL, 0, 0, 0},
+};
+
+void losses_tick(void) {
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        struct member *evictor =
+            eviction_ms[i] != 0 && eviction_ms[i] <= world.now_ms ? faults_pick_member() : NULL;
+        if (evictor != NULL && henge_node_has_majority(evictor->node) &&
+            set_has(view_statuses(evictor).dead, i)) {
+            trace(evictor, "evicts %s", world.members[i].name);
+            member_enter(evictor);
+            require(henge_node_evict(evictor->node, world.members[i].name), "henge_node_evict");
+            eviction_ms[i] = 0;
+        }
+    }
+}

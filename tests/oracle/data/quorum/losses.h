@@ -1,0 +1,18 @@
+/* tests/oracle/data/quorum/losses.h - the faults of --quorum that cost a member its disk, or bring
+ * an old one back. Only one disk is lost in each round, after which the cluster refills it. */
+#ifndef TESTS_ORACLE_DATA_QUORUM_LOSSES_H
+#define TESTS_ORACLE_DATA_QUORUM_LOSSES_H
+
+#include "tests/oracle/data/faults.h"
+
+extern const struct fault disk_faults[];
+
+/* Call this when the cluster has converged. It may take a snapshot of one member. */
+void losses_begin_round(void);
+/* Runs the evictions that are due. */
+void losses_tick(void);
+/* What the operator does after henge has refused the disk of this member, which has stopped. */
+void losses_refused(struct member *member);
+void losses_end(void);
+
+#endif
