@@ -48,7 +48,7 @@
  * make it DRAINING (henge_node_set_ring_state) and wait for DRAINED. A member that dies or leaves
  * without a drain counts as a holder until it returns or is evicted (henge_node_evict). Set a
  * data_dir, so that all this survives a restart. An engine that writes with quorums should also set
- * has_quorum_writes. docs/transfers.md has the details.
+ * has_quorum_writes. docs/transfers.md and docs/quorums.md have the details.
  *
  * One application thread at a time may use a struct henge_transfers, except where a function says
  * "Any thread". */
@@ -93,7 +93,7 @@ struct henge_transfers_options {
      * member gossips a new value of that pair after every ring change; without it, only the members
      * whose ranges have changed send an update. Set this unless your own code reads the pair. */
     bool omits_arrived;
-    uint8_t padding[6]; /* ignored */
+    uint8_t padding[6]; /* ignored: tail padding in earlier releases */
     /* Every acknowledged write is durable on a majority of the key's owners, in the current and in
      * the next ring, and members serve only while henge_transfers_sees_majority. It takes effect
      * once all members have set it, and needs ring.policy = storage and a data_dir:
@@ -111,7 +111,7 @@ struct henge_transfers_options {
      * brings back deleted keys whose tombstones have been dropped. Set it for one start only. It
      * has no effect without has_quorum_writes, or with is_empty. */
     bool is_restored;
-    uint8_t reserved[6]; /* 0 */
+    uint8_t unused[6]; /* 0 */
 };
 
 enum henge_transfer_event_type {

@@ -1,5 +1,5 @@
 /* services/transfers/disk.h - the state that has_quorum_writes adds to a store. It belongs to the
- * thread of the store.
+ * thread of the store. docs/quorums.md has the rules and their assumptions.
  *
  * A name says nothing about data, so each store identifies its *disk*: the generation in which the
  * data set began. Every store is a *witness* of the other members' disks. It remembers which ranges

@@ -6,6 +6,7 @@
 #   programs  compiled against the released headers run with this libhenge.so, and their sources
 #             compile against these headers. The programs are examples/embed.c, henge and henged of
 #             the first release, and old_limits.c for the later ones. See also applications.py.
+#   state     the transfers' state file opens after an upgrade and a downgrade
 #   commands  accept every command and flag of the release
 #   settings  of the servers, and metrics, are all still in the generated reference
 #   config    a file with all settings gives the same values
@@ -140,6 +141,23 @@ case $commit in
     *) for kib in 32 36 64; do limits $((kib * 1024)) 993; done ;;
 esac
 unset LD_LIBRARY_PATH
+
+# --- state ---
+# Each release reads what the other has left, with and without has_quorum_writes.
+state() {
+    compile "$scratch/state.old" "$old/include" "$old_build" "$top/tests/compat/old_state.c"
+    compile "$scratch/state.new" "$top/include" "$build" -DHAS_QUORUM_WRITES "$top/tests/compat/old_state.c"
+    mkdir "$scratch/state"
+    LD_LIBRARY_PATH=$old_build "$scratch/state.old" write "$scratch/state" &&
+        LD_LIBRARY_PATH=$build "$scratch/state.new" declare "$scratch/state" &&
+        LD_LIBRARY_PATH=$old_build "$scratch/state.old" read "$scratch/state" &&
+        LD_LIBRARY_PATH=$build "$scratch/state.new" read "$scratch/state" &&
+        ! compgen -G "$scratch/state/*.store-*.unused"
+}
+case $commit in
+    55b2cf1 | fd04e62) ;; # they saved none
+    *) state || fail "the transfers' state file does not survive" ;;
+esac
 
 # --- commands ---
 # flags COMMAND...: one per line, out of its --usage.

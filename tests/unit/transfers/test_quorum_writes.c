@@ -1,4 +1,4 @@
-/* The rules of has_quorum_writes (docs/transfers.md), on whole nodes in simulated time. */
+/* The rules of has_quorum_writes (docs/quorums.md), on whole nodes in simulated time. */
 #include "tests/unit/condition_lookup.h"
 #include "tests/unit/transfers/stores.h"
 #include <criterion/criterion.h>
