@@ -37,6 +37,11 @@ void admission_doubt(struct henge_transfers *transfers) {
     struct own_disk *disk = &transfers->disk;
     if (!disk->is_covered || !disk_is_admitted(transfers)) {
         disk->round = 0;
+        /* What it had fetched before the absence is now as old as what it has deleted. */
+        if (disk->standing == STANDING_DISCARDING) {
+            disk->must_delete = true;
+            fetches_cancel_all(transfers);
+        }
         return;
     }
     if (!ranges_unite(&disk->claim, &transfers->memory, &transfers->had) ||
@@ -152,6 +157,7 @@ void admission_testimony(struct henge_transfers *transfers, struct store_peer *p
 struct ballot {
     uint32_t voters;
     uint32_t missing; /* holders outside the ring, in case this member's ring is wrong */
+    uint32_t live;    /* members that are up, in either ring */
     uint32_t answered, vouched, awaited;
     bool has_uncovered; /* a voter */
 };
@@ -161,23 +167,34 @@ static struct ballot count_ballot(const struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
         const bool is_self = peer == transfers->self;
+        ballot.live += peer->is_up && peer_is_in_a_ring(peer);
         if (!is_voter(transfers, peer)) {
             ballot.missing += !is_self && peer_is_missing(peer) && peer->holds.count > 0;
             continue;
         }
         ballot.voters++;
-        ballot.answered += is_self || peer->disk.finding != FINDING_NONE || peer_lacks_option(peer);
-        ballot.vouched += is_self || peer->disk.finding == FINDING_OWNER;
+        ballot.answered += is_self || peer_lacks_option(peer) ||
+                           (peer->is_up && peer->disk.finding != FINDING_NONE);
+        ballot.vouched += is_self || (peer->is_up && peer->disk.finding == FINDING_OWNER);
         ballot.awaited += is_awaited(transfers, peer) && !peer->is_suspect;
         ballot.has_uncovered |= peer->disk.is_uncovered;
     }
     return ballot;
 }
 
+/* A replaced owner stays in the ring for a while, but does not count toward the node's majority. So
+ * it is also enough if all the members that make up that majority agree. */
+static bool is_carried(const struct henge_transfers *transfers, const struct ballot *ballot,
+                       uint32_t votes) {
+    return is_majority(votes, ballot->voters + ballot->missing) ||
+           (votes == ballot->live && ballot->missing == 0 && sees_majority(transfers));
+}
+
 static bool has_quorum(const struct henge_transfers *transfers, const struct ballot *ballot) {
     const bool is_outsider = !is_voter(transfers, transfers->self);
     return ballot->voters + ballot->missing == 0 ||
-           is_majority(ballot->answered, ballot->voters + (is_outsider ? 0 : ballot->missing));
+           is_carried(transfers, ballot, ballot->answered) ||
+           (is_outsider && is_majority(ballot->answered, ballot->voters));
 }
 
 static void decide_admission(struct henge_transfers *transfers, const struct ballot *ballot) {
@@ -203,8 +220,7 @@ static void decide_claim(struct henge_transfers *transfers, const struct ballot 
     struct memory *memory = &transfers->memory;
     struct range open;
     const bool has_place = transfers->self->is_in_ring[HENGE_RING_CURRENT];
-    const bool is_confirmed =
-        has_place && is_majority(ballot->vouched, ballot->voters + ballot->missing);
+    const bool is_confirmed = has_place && is_carried(transfers, ballot, ballot->vouched);
     if (disk->ruling == FINDING_ROLLED_BACK || ballot->has_uncovered || !disk->is_covered) {
         ranges_clear(&disk->claim, memory);
     }

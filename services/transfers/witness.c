@@ -44,9 +44,12 @@ void witness_adopt(struct henge_transfers *transfers, struct store_peer *peer, u
 
 static void forgive(struct henge_transfers *transfers, struct store_peer *peer) {
     ranges_clear(&peer->disk.lapsed, &transfers->memory);
+    save_soon(transfers);
+    if (peer->disk.generation != peer->generation) {
+        transfers->save_ns = 0;
+    }
     peer->disk.generation = peer->generation;
     peer->disk.checks = peer->marker.checks;
-    transfers->save_ns = 0;
 }
 
 void witness_marker(struct henge_transfers *transfers, struct store_peer *peer,

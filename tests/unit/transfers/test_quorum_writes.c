@@ -142,6 +142,21 @@ Test(quorum_writes, one_witness_is_enough_among_three) {
     cr_expect_eq(state_of(1), HENGE_TRANSFERS_COMPLETE);
 }
 
+Test(quorum_writes, a_replaced_owner_that_is_still_in_the_ring_has_no_vote) {
+    set_removal_delay(LONG_DELAY);
+    form(3);
+    stores_stop(2);
+    run(30 * SECOND);
+    start_empty(3, 0);
+    run(60 * SECOND);
+    stores_stop(1);
+    run(30 * SECOND);
+    restart(0, 3);
+    run(30 * SECOND);
+    cr_assert(henge_node_has_majority(hosts[0].node));
+    cr_expect_eq(state_of(0), HENGE_TRANSFERS_COMPLETE);
+}
+
 Test(quorum_writes, without_the_option_a_restart_names_the_dead_owner) {
     stores_options.has_quorum_writes = false;
     restart_while_one_is_down(MEMBERS);
@@ -354,6 +369,21 @@ Test(quorum_writes, so_does_a_member_that_was_retired_during_a_partition) {
     cr_expect_eq(stores[LAST][0].discards, 1);
     cr_expect_eq(stores[LAST][0].fetches_before_discard, 0);
     cr_expect_eq(state_of(LAST), HENGE_TRANSFERS_COMPLETE);
+}
+
+Test(quorum_writes, an_absence_before_the_first_arrival_repeats_the_deletion) {
+    form(MEMBERS);
+    stores_stop(LAST);
+    run(REMOVAL);
+    start_with_disk(LAST, 0);
+    stores[LAST][0].is_stuck = true;
+    run(10 * SECOND);
+    cr_assert_eq(stores[LAST][0].discards, 1);
+    hosts[LAST].is_cut_off = true;
+    run(REMOVAL);
+    hosts[LAST].is_cut_off = false;
+    run(60 * SECOND);
+    cr_expect_geq(stores[LAST][0].discards, 2);
 }
 
 static void expect_refused(int host, const char *reason) {
