@@ -4,6 +4,7 @@ henge_room(membership
         diagnosis.c membership.c messages.c own_record.c
         ownership.c reactions.c reports.c returns.c step.c topology.c
         detector/datagram_path.c detector/detector.c detector/indirect.c detector/late_answers.c
+        detector/link_quality.c
         detector/path_checks.c detector/path_connections.c detector/path_list.c
         detector/path_pacing.c detector/path_retries.c detector/path_sweep.c
         detector/path_targets.c detector/probers.c detector/slot_flags.c

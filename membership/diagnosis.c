@@ -2,6 +2,19 @@
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
 
+/* A node without peers sends no probes, so its findings are out of date. */
+static enum link_fault_kind link_fault_of(const struct membership *membership) {
+    const unsigned findings =
+        membership->state.table.live_count > 0 ? membership->link_findings : 0;
+    if ((findings & LINK_DECLARED_DEAD) != 0) {
+        return LINK_FAULT_DEAD;
+    }
+    if ((findings & LINK_STREAMED) != 0) {
+        return LINK_FAULT_STREAMS;
+    }
+    return (findings & LINK_LOSSY) != 0 ? LINK_FAULT_RETRIES : LINK_FAULT_NONE;
+}
+
 void membership_diagnose(const struct membership *membership, struct diagnosis *diagnosis_out) {
     const struct node_state *state = &membership->state;
     const struct join *join = &membership->join;
@@ -15,6 +28,7 @@ void membership_diagnose(const struct membership *membership, struct diagnosis *
                seed_locator_is_stream_only(&membership->seed_locator, state)) {
         diagnosis_out->udp = UDP_BLOCKED_JOIN;
     }
+    diagnosis_out->link = link_fault_of(membership);
     if (join_is_stalled(join, state)) {
         diagnosis_out->members_expected = join_progress_expected(&join->progress, state);
         diagnosis_out->join =

@@ -143,6 +143,34 @@ static void note_displaced(struct membership *membership, const struct member *m
     }
 }
 
+/* Handles the reports that concern no peer. Returns false for any other. */
+static bool handle_own_state(struct membership *membership, const struct detector_report *report) {
+    struct node_state *state = &membership->state;
+    switch (report->kind) {
+    case REPORT_SELF_VERSION:
+        own_record_set_version(membership, report->generation, report->version);
+        return true;
+    case REPORT_REACHABLE:
+        membership->is_unreachable = !report->flag;
+        flap_damping_reachable(&membership->flap_damping, state, report->flag);
+        return true;
+    case REPORT_UDP_BLOCKED:
+        state->is_udp_blocked = report->flag;
+        return true;
+    case REPORT_LINK:
+        membership->link_findings = (uint8_t)report->number;
+        return true;
+    case REPORT_PROBES:
+        state->isolation.failed = report->number;
+        return true;
+    case REPORT_PAUSED:
+        membership_paused(membership, report->time_ns, state->now_ns);
+        return true;
+    default: /* handled by the owner */
+        return false;
+    }
+}
+
 bool membership_report(struct membership *membership, const struct detector_report *report,
                        uint64_t now_ns) {
     struct node_state *state = &membership->state;
@@ -180,16 +208,6 @@ bool membership_report(struct membership *membership, const struct detector_repo
     case REPORT_PEER_FINGERPRINT:
         state->isolation.received_ns = now_ns;
         return handle_fingerprint(membership, member, report);
-    case REPORT_SELF_VERSION:
-        own_record_set_version(membership, report->generation, report->version);
-        return true;
-    case REPORT_REACHABLE:
-        membership->is_unreachable = !report->flag;
-        flap_damping_reachable(&membership->flap_damping, state, report->flag);
-        return true;
-    case REPORT_UDP_BLOCKED:
-        state->is_udp_blocked = report->flag;
-        return true;
     case REPORT_DECLARED_DEAD:
         handle_own_death(membership, member, report);
         return true;
@@ -203,14 +221,8 @@ bool membership_report(struct membership *membership, const struct detector_repo
     case REPORT_UNEXPECTED_PING:
         note_unknown(&membership->anti_entropy, is_member ? slot : NO_SLOT, report);
         return true;
-    case REPORT_PROBES:
-        state->isolation.failed = report->number;
-        return true;
-    case REPORT_PAUSED:
-        membership_paused(membership, report->time_ns, now_ns);
-        return true;
-    default: /* handled by the owner */
-        return false;
+    default:
+        return handle_own_state(membership, report);
     }
 }
 

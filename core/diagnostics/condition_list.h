@@ -21,6 +21,7 @@
     NODE(ADDRESS_LOST, address_lost, CRITICAL, UNREADY, UNSTABLE, MISROUTES) \
     NODE(ADDRESS_UNREACHABLE, address_unreachable, CRITICAL, UNREADY, UNSTABLE, MISROUTES) \
     NODE(UDP_BLOCKED, udp_blocked, CRITICAL, UNREADY, UNSTABLE, MISROUTES) \
+    NODE(DECLARED_DEAD, declared_dead, CRITICAL, UNREADY, UNSTABLE, MISROUTES) \
     NODE(JOIN_INCOMPLETE, join_incomplete, CRITICAL, UNREADY, UNSTABLE, MISROUTES) \
     NODE(NOT_JOINED, not_joined, CRITICAL, UNREADY, UNSTABLE, MISROUTES, \
          .log_after_ms = ROUTINE_MS) \
@@ -51,6 +52,7 @@
             .hold_ms = STORE_HOLD_MS) \
     NODE(SETTINGS_DIFFER, settings_differ, WARNING) \
     NODE(NAME_CONTESTED, name_contested, WARNING) \
+    NODE(PACKET_LOSS, packet_loss, WARNING) \
     NODE(NODE_SLOW, node_slow, WARNING, .log_after_ms = ROUTINE_MS) \
     NODE(CLOCK_SKEW, clock_skew, WARNING, BY_REPLICA) \
     NODE(DESCRIPTORS_LOW, descriptors_low, WARNING) \

@@ -78,6 +78,47 @@ void udp_blocked_describe(const struct henge_node *node, struct henge_condition_
                      node->address.port);
 }
 
+bool declared_dead_holds(const struct henge_node *node, uint64_t now_ns) {
+    return diagnosis_of(node).link == LINK_FAULT_DEAD && !address_lost_holds(node, now_ns);
+}
+
+void declared_dead_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    char address[HENGE_ADDRESS_TEXT_BYTES];
+    CONDITION_CAUSE(out,
+                    "most members consider %s dead, because they cannot reach it at %s; only its "
+                    "outgoing TCP connections work, so its view is out of date",
+                    node->config.name, henge_address_format(&node->address, address));
+    CONDITION_REMEDY(out,
+                     "allow %s port %u in both directions between this host and all members; the "
+                     "node then returns by itself",
+                     is_tcp_only(node) ? "TCP" : "UDP and TCP", node->address.port);
+}
+
+/* The TCP transport loses no ping. A new connection merely overtakes one that is being set up. */
+bool packet_loss_holds(const struct henge_node *node, uint64_t now_ns) {
+    const struct diagnosis diagnosis = diagnosis_of(node);
+    return (diagnosis.link == LINK_FAULT_RETRIES || diagnosis.link == LINK_FAULT_STREAMS) &&
+           diagnosis.udp == UDP_WORKS && !is_tcp_only(node) && !address_lost_holds(node, now_ns);
+}
+
+void packet_loss_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    if (diagnosis_of(node).link == LINK_FAULT_STREAMS) {
+        CONDITION_CAUSE(out,
+                        "most probes from %s succeed only over TCP, so gossip may not reach it",
+                        node->config.name);
+        CONDITION_REMEDY(out,
+                         "allow UDP port %u in both directions between this host and all members",
+                         node->address.port);
+        return;
+    }
+    CONDITION_CAUSE(out,
+                    "most probes from %s succeed only on a retry, so its link is losing packets; "
+                    "requests to it may be slow",
+                    node->config.name);
+    CONDITION_REMEDY(out, "check this host's network interface, cable and switch port for errors "
+                          "and drops; if other members warn too, check the link that they share");
+}
+
 bool join_incomplete_holds(const struct henge_node *node, uint64_t now_ns) {
     (void)now_ns;
     return diagnosis_of(node).join != JOIN_FAULT_NONE;

@@ -99,7 +99,8 @@ static bool condition_at(const struct henge_node *node, size_t index,
 static bool is_after_0_6(size_t index) {
     return index == CONDITION_DATA_INCOMPLETE || index == CONDITION_DRAINED ||
            index == CONDITION_PLACEMENT_KEPT || index == CONDITION_DISK_REFUSED ||
-           index == CONDITION_HOLDERS_MISSING;
+           index == CONDITION_HOLDERS_MISSING || index == CONDITION_DECLARED_DEAD ||
+           index == CONDITION_PACKET_LOSS;
 }
 
 enum selection { SELECT_ACTIVE, SELECT_ACTIVE_AND_0_6, SELECT_REST };

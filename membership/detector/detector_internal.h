@@ -10,6 +10,7 @@
  *     notify.c        reports to the observer, retried until it accepts them
  *     own_liveness.c  this node's version, local health and pauses
  *     datagram_path.c whether this node's datagrams are blocked
+ *     link_quality.h  whether it loses many of them, or is dead without knowing
  *     paths.h         which peers answer this node directly
  *
  * Detector thread only. */
@@ -18,6 +19,7 @@
 
 #include "base/random.h"
 #include "membership/detector/detector_types.h"
+#include "membership/detector/link_quality.h"
 #include "membership/detector/paths.h"
 #include "membership/detector/peers.h"
 #include "membership/detector/reachability.h"
@@ -220,6 +222,7 @@ struct detector {
     uint64_t ring, shared_settings; /* detector_checksums_set */
     struct datagram_path datagram_path;
     struct stream_peers stream_peers;
+    struct link_quality link;
     struct local_health health;
     struct own_reach reach;
     uint64_t strained_ns; /* when overload last worsened local health, or 0 */

@@ -54,6 +54,7 @@ enum report_kind {
     /* `number` has the enum path_flags of this generation of the peer in `slot`. `flag` is set
      * if poor local health has made the periodic probes rare. */
     REPORT_PATH,
+    REPORT_LINK, /* `number` has the enum link_findings about this node */
 
     /* The remaining reports may be dropped. */
 
@@ -79,6 +80,13 @@ enum report_kind {
 enum path_flags {
     PATH_UNREACHABLE = 1, /* the peer does not answer this node directly */
     PATH_BROKEN = 2       /* in addition, other members are known to reach it */
+};
+
+/* See link_quality.h. */
+enum link_findings {
+    LINK_LOSSY = 1,        /* the first ping of most probes is lost */
+    LINK_STREAMED = 2,     /* in addition, nearly all of those succeed only over a stream */
+    LINK_DECLARED_DEAD = 4 /* most members consider this node dead, and cannot reach it */
 };
 
 enum peer_mismatch { MISMATCH_RING = 1, MISMATCH_SETTINGS = 2 };

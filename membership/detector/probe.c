@@ -81,6 +81,9 @@ static void send_direct(struct detector *detector, struct probe *probe) {
 
 void probing_begin(struct detector *detector, struct probe *probe, struct probe_target target,
                    uint64_t length_ns) {
+    if (is_periodic(detector, probe)) {
+        link_quality_sample(detector);
+    }
     *probe = (struct probe){.stage = PROBE_UNSENT,
                             .reports_failure = probe->reports_failure,
                             .is_hinted = probe->is_hinted,

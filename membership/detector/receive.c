@@ -74,6 +74,17 @@ static void answer_not_me(struct detector *detector, const struct incoming *inco
     (void)send_answer(detector, incoming, MESSAGE_NOT_ME, &reply);
 }
 
+/* A process that gets replies only over streams cannot learn in any other way that it has been
+ * forgotten, or that its restart has gone unnoticed (link_quality.h). */
+static struct held held_of_sender(const struct detector *detector, const struct incoming *ping) {
+    if (ping->peer != NULL) {
+        return send_held(detector, ping->peer);
+    }
+    return ping->source->stream != 0
+               ? (struct held){.flags = HELD_DEAD, .version = ping->message->vitals.version}
+               : (struct held){0};
+}
+
 static void receive_ping(struct detector *detector, const struct incoming *incoming) {
     const struct probe_message *ping = incoming->message;
     contact(detector, incoming, 0);
@@ -85,14 +96,14 @@ static void receive_ping(struct detector *detector, const struct incoming *incom
         return;
     }
     own_pinged(detector);
+    link_quality_received(detector, incoming);
     if (incoming->source->stream != 0) {
         datagram_path_pinged(detector, &ping->header);
     }
     /* Refute first, so that the ACK carries the new version. */
     handle_held_status(detector, incoming);
     struct probe_message reply = *ping;
-    reply.held =
-        incoming->peer != NULL ? send_held(detector, incoming->peer) : (struct held){.flags = 0};
+    reply.held = held_of_sender(detector, incoming);
     reply.vitals = send_vitals(detector);
     reply.checksums = send_checksums(detector, reply.sequence);
     detector->counters.acks_sent += send_answer(detector, incoming, MESSAGE_ACK, &reply);
@@ -200,6 +211,7 @@ static void receive_ack(struct detector *detector, struct incoming *incoming) {
     if (probe != NULL || is_own) {
         learn_version(detector, ack->name_hash, ack->generation, ack);
     }
+    link_quality_received(detector, incoming);
     /* The held status has no generation field, so the packet's destination generation applies. */
     if (is_own && incoming->source->destination_generation == detector->generation) {
         handle_held_status(detector, incoming);

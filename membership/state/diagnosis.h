@@ -13,6 +13,13 @@ enum udp_fault {
     UDP_BLOCKED_JOIN    /* a seed answers over streams only */
 };
 
+enum link_fault_kind {
+    LINK_FAULT_NONE = 0,
+    LINK_FAULT_RETRIES, /* most probes succeed only after their first ping was lost */
+    LINK_FAULT_STREAMS, /* most succeed only over streams, although some datagrams pass */
+    LINK_FAULT_DEAD     /* most members consider this node dead, and cannot reach it */
+};
+
 enum join_fault {
     JOIN_FAULT_NONE = 0,
     JOIN_FAULT_STREAM, /* a seed replied, but the stream with its member list keeps failing */
@@ -21,6 +28,7 @@ enum join_fault {
 
 struct diagnosis {
     enum udp_fault udp;
+    enum link_fault_kind link;
 
     enum join_fault join;
     struct henge_address join_source;         /* the member that was last heard from */

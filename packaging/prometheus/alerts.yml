@@ -102,7 +102,7 @@ groups:
         annotations: {summary: "{{ $labels.node }} cannot reach a majority of its cluster"}
 
       - alert: HengeNetworkFault
-        expr: henge_condition{name=~"udp_blocked|address_lost|address_unreachable|join_incomplete"} == 1
+        expr: henge_condition{name=~"udp_blocked|address_lost|address_unreachable|declared_dead|join_incomplete"} == 1
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.node }} has a network fault: {{ $labels.name }}"}
@@ -178,7 +178,8 @@ groups:
         expr: >-
           henge_condition{severity="critical",
             name!~"no_majority|isolated|name_conflict|member_table_full|ring_too_large|rings_differ",
-            name!~"udp_blocked|address_lost|address_unreachable|join_incomplete|store_unusable"} == 1
+            name!~"udp_blocked|address_lost|address_unreachable|join_incomplete|store_unusable",
+            name!="declared_dead"} == 1
         for: 2m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.node }} reports {{ $labels.name }}"}

@@ -41,7 +41,7 @@ henge_unit_test(test_labels TIER ci
     SOURCES test_labels.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
 henge_unit_test(test_network_faults TIER quick
-    SOURCES test_network_faults.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
+    SOURCES test_link_quality.c test_network_faults.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
 henge_unit_test(test_memory_bound TIER quick
     SOURCES test_memory_bound.c test_stalled_readers.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c

@@ -19,9 +19,9 @@ enum {
 static const int sizes[] = {3, 5, 10};
 enum { SIZES = sizeof(sizes) / sizeof(sizes[0]) };
 
-static const char *const network_conditions[] = {"udp_blocked",         "address_lost",
-                                                 "address_unreachable", "join_incomplete",
-                                                 "rings_differ",        "settings_differ"};
+static const char *const network_conditions[] = {
+    "udp_blocked",  "address_lost",    "address_unreachable", "join_incomplete",
+    "rings_differ", "settings_differ", "declared_dead"};
 
 static int count;  /* hosts 0 .. count - 1 have been started */
 static int victim; /* the host with the fault */

@@ -119,6 +119,7 @@ static void note_report(struct world_node *node, const struct detector_report *r
         cr_assert_eq(report->generation, world.nodes[slot - 1].generation);
         node->far_ms[slot] = report->number;
         break;
+    case REPORT_LINK:
     case REPORT_PEER_STREAMED:
     case REPORT_UNEXPECTED_PING:
         break;

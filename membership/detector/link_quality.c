@@ -1,0 +1,233 @@
+/* membership/detector/link_quality.c - see link_quality.h. */
+#include "membership/detector/detector_internal.h"
+
+#include "base/min_max.h"
+#include <string.h>
+
+/* The weights are the log-likelihood ratios of a lost and an answered ping, in units of 0.4. At 10%
+ * loss, the sum reaches EVIDENCE_ENOUGH about once in 10^8 pings, and at 40% after about 30. */
+enum { WEIGHT_LOST = 3, WEIGHT_ANSWERED = 2, EVIDENCE_ENOUGH = 40, EVIDENCE_MAX = 60 };
+
+/* The low bits stand for the first ping and its retries, in that order. */
+enum reply {
+    REPLY_DIRECT = (1 << (1 + PROBE_RETRIES_MAX)) - 1,
+    REPLY_FORWARDED = REPLY_DIRECT + 1,
+    REPLY_STREAM = REPLY_FORWARDED << 1,
+    REPLY_DEAD = REPLY_STREAM << 1 /* the reply over the stream says that this node is dead */
+};
+
+enum outcome {
+    OUTCOME_NONE = 0,
+    OUTCOME_PROMPT,   /* the first ping was answered */
+    OUTCOME_DETOURED, /* the path to this peer is broken, which paths.h reports */
+    OUTCOME_FAILED,
+    OUTCOME_RETRIED, /* this and the following ones have lost a ping */
+    OUTCOME_STREAMED,
+    OUTCOME_PRESUMED_DEAD, /* streamed, by a peer that may have forgotten this node */
+    OUTCOME_DEAD           /* streamed, by a peer that considers this node dead */
+};
+
+bool link_quality_withholds_refutation(const struct link_quality *link) {
+    return (link->findings & LINK_DECLARED_DEAD) != 0;
+}
+
+static void forget_deaths(struct link_quality *link) {
+    link->findings &= (uint8_t)~LINK_DECLARED_DEAD;
+    link->replies &= (uint16_t)~REPLY_DEAD;
+    link->is_stream_pinged = false;
+    for (uint32_t i = 0; i < LINK_SAMPLES; i++) {
+        if (link->samples[i].outcome >= OUTCOME_PRESUMED_DEAD) {
+            link->samples[i].outcome = OUTCOME_STREAMED;
+        }
+    }
+}
+
+/* Gossip passes on each suspicion only once, so a refutation that was withheld is due now. */
+static void resume_refuting(struct detector *detector) {
+    detector->link = (struct link_quality){.reported = detector->link.reported};
+    own_refute(detector, detector->version, 0);
+}
+
+/* If the observer's queue is full, the next sample retries. */
+static void report(struct detector *detector) {
+    struct link_quality *link = &detector->link;
+    const struct detector_report report = {.kind = REPORT_LINK, .number = link->findings};
+    if (link->findings != link->reported && notify(detector, &report)) {
+        link->reported = link->findings;
+    }
+}
+
+/* Replies. */
+
+static unsigned reply_of(const struct detector *detector, const struct incoming *incoming) {
+    const struct probe *probe = &detector->probes[0];
+    const struct probe_message *ack = incoming->message;
+    if (ack->sequence == 0 || ack->name_hash != probe->target.name_hash) {
+        return 0;
+    }
+    if (ack->header.source_name_hash != ack->name_hash) {
+        return ack->sequence == probe->sequence_indirect || ack->sequence == probe->sequence_stream
+                   ? REPLY_FORWARDED
+                   : 0;
+    }
+    if (ack->sequence == probe->sequence_stream) {
+        const bool is_dead =
+            (ack->held.flags & HELD_DEAD) != 0 && ack->held.version >= detector->version;
+        return REPLY_STREAM | (is_dead ? REPLY_DEAD : 0U);
+    }
+    for (uint32_t i = 0; i < probe->retries; i++) {
+        if (ack->sequence == probe->retry_sequences[i]) {
+            return 2U << i;
+        }
+    }
+    return ack->sequence == probe->sequence_direct;
+}
+
+/* True if the sender is beyond the firewall, and did not need a stream that this node has opened.
+ * Its held status would not show that, since the members on this side learn of the death too. */
+static bool is_from_outside(const struct detector *detector, const struct incoming *incoming) {
+    if (incoming->peer == NULL ||
+        (incoming->message->header.type == MESSAGE_ACK && incoming->source->stream != 0)) {
+        return false;
+    }
+    const uint32_t slot = peers_slot(&detector->peers, incoming->peer);
+    unsigned outcomes = 0;
+    for (uint32_t i = 0; i < LINK_SAMPLES; i++) {
+        const struct link_sample *sample = &detector->link.samples[i];
+        outcomes |= sample->slot == slot ? 1U << sample->outcome : 0;
+    }
+    return (outcomes & 1U << OUTCOME_DEAD) != 0 && (outcomes & 1U << OUTCOME_PROMPT) == 0;
+}
+
+void link_quality_received(struct detector *detector, const struct incoming *incoming) {
+    if (link_quality_withholds_refutation(&detector->link) && is_from_outside(detector, incoming)) {
+        resume_refuting(detector);
+        report(detector);
+    }
+    if (incoming->message->header.type == MESSAGE_ACK) {
+        detector->link.replies |= (uint16_t)reply_of(detector, incoming);
+    } else if (incoming->source->stream != 0) {
+        detector->link.is_stream_pinged = link_quality_withholds_refutation(&detector->link);
+    }
+}
+
+/* Samples. */
+
+static bool is_path_in_doubt(const struct paths *paths, uint32_t slot) {
+    return (slot_flags_get(&paths->unreachable, slot) & PATH_UNREACHABLE) != 0 ||
+           path_checks_find(&paths->checks, slot) != NULL;
+}
+
+static enum outcome outcome_of(const struct detector *detector, const struct probe *probe) {
+    const struct link_quality *link = &detector->link;
+    if ((link->replies & REPLY_DIRECT) != 0) {
+        return (link->replies & 1) != 0 ? OUTCOME_PROMPT : OUTCOME_RETRIED;
+    }
+    if ((link->replies & REPLY_DEAD) != 0) {
+        return OUTCOME_DEAD;
+    }
+    /* Releases up to 0.6 stop reporting a death once they have forgotten the member. If they had
+     * admitted this node again instead, they would probe it over streams. */
+    if ((link->replies & REPLY_STREAM) != 0 && link_quality_withholds_refutation(link) &&
+        !link->is_stream_pinged) {
+        return OUTCOME_PRESUMED_DEAD;
+    }
+    if (link->replies == REPLY_FORWARDED &&
+        is_path_in_doubt(&detector->paths, probe->target.slot)) {
+        return OUTCOME_DETOURED;
+    }
+    if ((link->replies & REPLY_STREAM) != 0) {
+        return OUTCOME_STREAMED;
+    }
+    return link->replies != 0 ? OUTCOME_RETRIED : OUTCOME_FAILED;
+}
+
+/* Counts the pings of a successful probe, up to the first that was answered. */
+static void weigh(struct link_quality *link, const struct probe *probe) {
+    const unsigned direct = link->replies & REPLY_DIRECT;
+    const int lost = direct != 0 ? __builtin_ctz(direct) : 1 + (int)probe->retries;
+    const int sum = link->evidence + lost * WEIGHT_LOST - (direct != 0 ? WEIGHT_ANSWERED : 0);
+    link->evidence = (uint8_t)min_of(max_of(sum, 0), (int)EVIDENCE_MAX);
+}
+
+/* Returns LINK_LOSSY and LINK_STREAMED, as far as they apply. */
+static unsigned judge_loss(const struct detector *detector) {
+    const struct link_quality *link = &detector->link;
+    uint32_t retried = 0, streamed = 0, first_slot = 0;
+    /* Losses with only one of several peers are that peer's to report. */
+    bool is_own = detector->peers.probed.count == 1;
+    for (uint32_t i = 0; i < LINK_SAMPLES; i++) {
+        const struct link_sample *sample = &link->samples[i];
+        if (sample->outcome >= OUTCOME_RETRIED) {
+            first_slot = retried++ == 0 ? sample->slot : first_slot;
+            is_own |= sample->slot != first_slot;
+            streamed += sample->outcome >= OUTCOME_STREAMED;
+        }
+    }
+    const bool is_lossy = (link->findings & LINK_LOSSY) != 0
+                              ? retried > LINK_SAMPLES / 4
+                              : retried > LINK_SAMPLES / 2 && link->evidence >= EVIDENCE_ENOUGH;
+    if (!is_lossy || !is_own) {
+        return 0;
+    }
+    return LINK_LOSSY | (streamed + 1 >= retried ? LINK_STREAMED : 0U);
+}
+
+static bool is_latest_of_peer(const struct link_quality *link, uint32_t index) {
+    for (uint32_t i = 0; i < index; i++) {
+        if (link->samples[i].slot == link->samples[index].slot) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Polls the peers in the samples, which are all of them in a small cluster. */
+static bool is_declared_dead(const struct link_quality *link, uint32_t peers) {
+    uint32_t polled = 0, dead = 0;
+    bool has_failed = false;
+    for (uint32_t i = 0; i < LINK_SAMPLES && link->samples[i].outcome != OUTCOME_NONE; i++) {
+        has_failed |= link->samples[i].outcome == OUTCOME_FAILED;
+        if (is_latest_of_peer(link, i)) {
+            polled++;
+            dead += link->samples[i].outcome >= OUTCOME_PRESUMED_DEAD;
+        }
+    }
+    if (link_quality_withholds_refutation(link)) {
+        return 4 * dead > polled;
+    }
+    /* After a failed probe, the death may stem from a partition that has ended. */
+    return !has_failed && 2 * dead >= max_of(polled, min_of(peers, (uint32_t)LINK_SAMPLES)) + 1;
+}
+
+void link_quality_sample(struct detector *detector) {
+    struct link_quality *link = &detector->link;
+    const struct probe *probe = &detector->probes[0];
+    if (link->generation != detector->generation ||
+        (link->version != detector->version && !link_quality_withholds_refutation(link))) {
+        forget_deaths(link); /* they concern an earlier incarnation */
+    }
+    link->generation = detector->generation;
+    link->version = detector->version;
+    if (probe->sequence_direct == 0) {
+        return;
+    }
+    const enum outcome outcome = outcome_of(detector, probe);
+    memmove(&link->samples[1], &link->samples[0], (LINK_SAMPLES - 1) * sizeof(link->samples[0]));
+    link->samples[0] = (struct link_sample){(uint16_t)probe->target.slot, (uint8_t)outcome};
+    if (outcome == OUTCOME_PROMPT || outcome >= OUTCOME_RETRIED) {
+        weigh(link, probe);
+    }
+    link->replies = 0;
+    /* udp_blocked reports this fault, and its end should leave no warning behind. */
+    if (detector->datagram_path.is_blocked) {
+        link->evidence = 0;
+        link->findings &= LINK_DECLARED_DEAD;
+    }
+    const bool is_dead = is_declared_dead(link, detector->peers.probed.count);
+    if (link_quality_withholds_refutation(link) && !is_dead) {
+        resume_refuting(detector);
+    }
+    link->findings = (uint8_t)(judge_loss(detector) | (is_dead ? LINK_DECLARED_DEAD : 0U));
+    report(detector);
+}

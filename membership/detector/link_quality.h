@@ -1,0 +1,50 @@
+/* membership/detector/link_quality.h - judges this node's own link by how its last periodic probes
+ * were answered. A probe succeeds on any reply, which hides two faults.
+ *
+ * Packet loss. Most probes succeed only on a retry, through an indirect prober or over a stream.
+ * Among thousands of nodes with moderate loss, some node always has such a streak by chance. So the
+ * lost pings must also pass a sequential test (Page, Biometrika 41, 1954), which weighs a loss of
+ * 40% in each direction against one of 10%.
+ *
+ * A death that this node would not hear of. If a firewall passes only its outgoing connections, its
+ * probes succeed while the others declare it dead. Their ACKs over streams say so. A refutation
+ * would bring the node back into their rings until they declare it dead again, so it refutes
+ * nothing until one of them reaches it. A single such node also sees that it gets no pings
+ * (reachability.h), but several behind one firewall keep pinging each other.
+ *
+ * The findings are only reported, and move no key. Detector thread only. */
+#ifndef MEMBERSHIP_DETECTOR_LINK_QUALITY_H
+#define MEMBERSHIP_DETECTOR_LINK_QUALITY_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct detector;
+struct incoming;
+
+enum { LINK_SAMPLES = 16 };
+
+/* Start with all zero. */
+struct link_quality {
+    struct link_sample {
+        uint16_t slot;       /* the probe's target */
+        uint8_t outcome;     /* enum outcome in link_quality.c */
+    } samples[LINK_SAMPLES]; /* the latest first */
+    uint64_t generation;     /* the incarnation of this node that they are about */
+    uint32_t version;
+    uint16_t replies;      /* enum reply flags, for the periodic probe that began last */
+    uint8_t evidence;      /* of loss: the cumulative sum of the sequential test */
+    uint8_t findings;      /* enum link_findings */
+    bool is_stream_pinged; /* since LINK_DECLARED_DEAD was found */
+    uint8_t reported;      /* the findings that the observer has accepted */
+};
+
+/* Call it just before the next periodic probe begins. By then, the replies that lost the race to
+ * complete the last one have arrived too. */
+void link_quality_sample(struct detector *detector);
+/* Call it for each PING for this incarnation and each ACK, before refuting its held status. */
+void link_quality_received(struct detector *detector, const struct incoming *incoming);
+/* True while the members that consider this node dead cannot reach it. */
+bool link_quality_withholds_refutation(const struct link_quality *link);
+
+#endif
