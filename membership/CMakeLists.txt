@@ -36,6 +36,7 @@ henge_room(membership
         protocol/liveness/slow_reports.c protocol/liveness/stale_peer_check.c
         protocol/liveness/suspicion_check.c
         protocol/partitions/absence.c protocol/partitions/older_peers.c
+        protocol/partitions/quiet_healing.c
         protocol/partitions/return_notice.c protocol/partitions/stale_reports.c
         protocol/placement/census.c protocol/placement/cluster_vote.c
         protocol/placement/ring_spread.c protocol/placement/topology_log.c

@@ -38,6 +38,7 @@
 #include "membership/protocol/liveness/refutation.h"
 #include "membership/protocol/lifecycle/resumption.h"
 #include "membership/protocol/partitions/absence.h"
+#include "membership/protocol/partitions/quiet_healing.h"
 #include "membership/protocol/partitions/return_notice.h"
 #include "membership/protocol/partitions/stale_reports.h"
 #include "membership/protocol/placement/ring_spread.h"
@@ -89,6 +90,7 @@ struct membership {
     struct partition_healing partition_healing;
     struct ring_place place;
     struct recent_returns recent_returns;
+    struct quiet_healing quiet_healing;
     struct refutation refutation;
     struct return_notices return_notices;
     struct ring_spread ring_spread;

@@ -15,7 +15,7 @@ struct merge_cause {
     const struct record_fields *fields; /* the update's record, or NULL */
     enum merge_origin origin;
     const struct incoming_message *incoming; /* NULL for a local finding or command */
-    bool is_shared_death;                    /* see gossip_enqueue */
+    bool is_shared_death;                    /* see GOSSIP_SHARED_DEATH */
 };
 
 /* True if this node should gossip the change. */
@@ -39,6 +39,16 @@ static bool should_gossip(struct membership *membership, const struct merge_resu
     /* A member that was not suspected disseminates its new version itself. */
     return origin != MERGE_DIRECT || transition->before.status != HENGE_ALIVE ||
            transition->after.status != HENGE_ALIVE;
+}
+
+static enum gossip_reduction reduction_of(const struct membership *membership,
+                                          const struct merge_cause *cause,
+                                          const struct member_transition *transition) {
+    if (transition_only_raises_version(transition) &&
+        quiet_healing_members(&membership->quiet_healing, &membership->state) > 0) {
+        return GOSSIP_HEALING;
+    }
+    return cause->is_shared_death ? GOSSIP_SHARED_DEATH : GOSSIP_UNREDUCED;
 }
 
 /* Notifies a process that its name now belongs to another address, since it no longer receives
@@ -100,7 +110,7 @@ static void react_to_change(struct membership *membership, const struct merge_ca
     }
     if (should_gossip(membership, result, cause->origin)) {
         gossip_enqueue(&membership->gossip, state, result->slot, transition,
-                       cause->is_shared_death);
+                       reduction_of(membership, cause, transition));
     }
 }
 

@@ -128,6 +128,7 @@ void returns_react(struct membership *membership, uint32_t slot,
                          has_returned || is_from_other_side(membership, member, transition));
     if (has_returned) {
         owners_healed(membership->owners);
+        quiet_healing_returned(&membership->quiet_healing, state, slot, transition);
     }
     if (may_be_forgotten(membership, slot, transition)) {
         apply_report(membership, &(struct death_report){.reporter = member->record->name_hash,

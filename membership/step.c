@@ -161,8 +161,9 @@ void membership_step(struct membership *membership, uint64_t now_ns, uint64_t wa
         if (isolation_check(state)) {
             repeat_suspicions(membership);
         }
-        challenges_step(&membership->challenges, state, watermark_ns, accept_deferred_report,
-                        membership);
+        challenges_step(&membership->challenges, state, watermark_ns,
+                        quiet_healing_members(&membership->quiet_healing, state),
+                        accept_deferred_report, membership);
         check_suspicions(membership, watermark_ns);
         suspicion_check_step(&membership->suspicion_check, state);
     }

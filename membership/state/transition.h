@@ -45,6 +45,13 @@ static inline bool transition_clears_suspicion(const struct member_transition *t
     return transition->before.status == HENGE_SUSPECT && transition->after.status == HENGE_ALIVE;
 }
 
+/* An ALIVE member has a higher version, and nothing else has changed. */
+static inline bool transition_only_raises_version(const struct member_transition *transition) {
+    return transition->from == HELD_IN_TABLE && transition->before.status == HENGE_ALIVE &&
+           transition->after.status == HENGE_ALIVE && !transition->has_new_payload &&
+           transition->after.generation == transition->before.generation;
+}
+
 /* A DEAD or LEFT member that still had its slot is live again. */
 static inline bool transition_revives_slot(const struct member_transition *transition) {
     return transition->from == HELD_IN_TABLE && transition->before.status >= HENGE_DEAD &&

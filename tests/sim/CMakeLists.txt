@@ -20,7 +20,7 @@ if(HENGE_SANITIZE STREQUAL "")
 endif()
 
 # Stories, one program per theme.
-foreach(theme absences bypassing detecting diagnosing installing managing placing publishing reaching returning spreading)
+foreach(theme absences bypassing detecting diagnosing healing installing managing placing publishing reaching returning spreading)
     henge_unit_test(test_${theme} TIER quick
         SOURCES stories/test_${theme}.c LINK sim_stage)
 endforeach()

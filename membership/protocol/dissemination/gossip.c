@@ -177,17 +177,17 @@ void gossip_tombstone(struct gossip *gossip, struct node_state *state,
 
 /* Sets the class and the number of waves (see gossip.h). */
 static void set_waves(const struct node_state *state, uint8_t status,
-                      const struct member_transition *transition, bool is_shared_death,
+                      const struct member_transition *transition, enum gossip_reduction reduction,
                       struct gossip_entry *entry) {
     if (!state->settings.profile->is_event_driven || transition->has_new_payload) {
         return;
     }
-    if (transition_confirms_suspicion(transition)) {
+    if (transition_confirms_suspicion(transition) || reduction == GOSSIP_HEALING) {
         entry->waves = 1;
         entry->class = GOSSIP_LATER;
     } else if (status == HENGE_SUSPECT) {
         entry->waves = 2;
-    } else if (is_shared_death) {
+    } else if (reduction == GOSSIP_SHARED_DEATH) {
         entry->waves = 2;
         /* Skips the first wave, whose targets are random. */
         entry->transmissions = gossip_first_width(state) & 0xffu;
@@ -196,7 +196,7 @@ static void set_waves(const struct node_state *state, uint8_t status,
 }
 
 void gossip_enqueue(struct gossip *gossip, struct node_state *state, uint32_t slot,
-                    const struct member_transition *transition, bool is_shared_death) {
+                    const struct member_transition *transition, enum gossip_reduction reduction) {
     const uint8_t status = member_at(state, slot)->status;
     const bool is_revived = transition_revives_slot(transition);
     struct gossip_entry entry = {.class = GOSSIP_STATUS,
@@ -206,13 +206,16 @@ void gossip_enqueue(struct gossip *gossip, struct node_state *state, uint32_t sl
     } else if (transition->has_new_payload && !is_revived) {
         entry.class = GOSSIP_PAYLOAD;
     }
-    set_waves(state, status, transition, is_shared_death, &entry);
+    set_waves(state, status, transition, reduction, &entry);
     enqueue_slot(gossip, state, slot, entry);
+    if (reduction == GOSSIP_HEALING) {
+        gossip_hasten_tick(gossip, state);
+    }
 }
 
 void gossip_repeat(struct gossip *gossip, struct node_state *state, uint32_t slot) {
     static const struct member_transition unchanged;
-    gossip_enqueue(gossip, state, slot, &unchanged, false);
+    gossip_enqueue(gossip, state, slot, &unchanged, GOSSIP_UNREDUCED);
 }
 
 void gossip_enqueue_own(struct gossip *gossip, struct node_state *state) {

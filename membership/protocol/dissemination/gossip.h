@@ -20,6 +20,8 @@
  *
  * - A suspicion gets two. It has to reach the suspect, but pings notify it as well.
  * - A confirmation gets one, at the next tick.
+ * - So does an update that only raises the version of an ALIVE member, while a partition heals
+ *   (quiet_healing.h). It brings the tick forward, because the other side is waiting for it.
  * - A death gets one, at the next tick, because other members are about to declare it too. It goes
  *   to successors: a node that stops retransmitting has received it from its predecessors, and all
  *   but one of those also send to its successors.
@@ -39,9 +41,16 @@ enum gossip_class {
     GOSSIP_OWN = 0, /* this node's own updates, and members that leave */
     GOSSIP_STATUS,
     GOSSIP_PAYLOAD,
-    /* Shared deaths and confirmations, sent at the next tick or earlier if a packet has space. */
+    /* Updates with a single wave, sent at the next tick or earlier if a packet has space. */
     GOSSIP_LATER,
     GOSSIP_CLASSES
+};
+
+/* Why an update need not reach every member through this node, if its transition does not show. */
+enum gossip_reduction {
+    GOSSIP_UNREDUCED = 0,
+    GOSSIP_SHARED_DEATH, /* this node has declared a death, and other members are doing so too */
+    GOSSIP_HEALING       /* it only raises a version, while a partition heals */
 };
 
 struct gossip_entry {
@@ -76,6 +85,7 @@ struct gossip {
     uint64_t fresh_due_ns, repeat_due_ns, tick_due_ns;
     uint64_t fresh_sent_ns;                   /* when a first wave was last sent */
     bool has_backlog;                         /* membership_backlog */
+    bool is_tick_hastened;                    /* gossip_hasten_tick */
     uint8_t repeat_deferrals, tick_deferrals; /* consecutive deferrals */
     /* In profiles that are not event-driven, ticks fall on phase + n * tick. */
     uint64_t tick_phase_ns;
@@ -89,10 +99,9 @@ struct node_state;
 void gossip_init(struct gossip *gossip, struct node_state *state);
 void gossip_deinit(struct gossip *gossip);
 
-/* Queues the update that resulted from a merge. A death is shared if this node has declared it and
- * other members are doing so too. */
+/* Queues the update that resulted from a merge. */
 void gossip_enqueue(struct gossip *gossip, struct node_state *state, uint32_t slot,
-                    const struct member_transition *transition, bool is_shared_death);
+                    const struct member_transition *transition, enum gossip_reduction reduction);
 /* Queues a member's status again, as if it were new. */
 void gossip_repeat(struct gossip *gossip, struct node_state *state, uint32_t slot);
 /* Queues an update about this node, ahead of all others. */
@@ -107,6 +116,9 @@ void gossip_drop(struct gossip *gossip, uint32_t slot);
 const struct gossip_entry *gossip_entry_of(const struct gossip *gossip, uint32_t slot);
 /* Internal to gossip.c and gossip_send.c. Call gossip_wake after queueing an entry. */
 void gossip_wake(struct gossip *gossip, struct node_state *state);
+/* Brings the next tick forward to when a first retransmission would be due, and lets it send
+ * as many packets. */
+void gossip_hasten_tick(struct gossip *gossip, const struct node_state *state);
 uint32_t gossip_first_width(const struct node_state *state);
 void gossip_entry_link(struct gossip *gossip, uint32_t id);
 void gossip_entry_unlink(struct gossip *gossip, uint32_t id);

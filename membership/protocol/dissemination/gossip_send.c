@@ -348,9 +348,12 @@ static void step_repeat(struct gossip *gossip, struct node_state *state) {
  * twice. */
 static void step_tick(struct gossip *gossip, struct node_state *state) {
     const struct stage later[] = {fresh_stage(), repeat_stage(state)};
+    const uint32_t later_packets = gossip->is_tick_hastened ? REPEAT_PACKETS_MAX : 1;
+    gossip->is_tick_hastened = false;
     for (size_t i = 0; i < 2; i++) {
-        if (has_class(gossip, later[i], GOSSIP_LATER)) {
-            (void)send_wave(gossip, state, later[i]);
+        bool sends = true;
+        for (uint32_t packets = 0; sends && packets < later_packets; packets++) {
+            sends = has_class(gossip, later[i], GOSSIP_LATER) && send_wave(gossip, state, later[i]);
         }
     }
     struct stage all = tick_stage(state);
@@ -407,6 +410,14 @@ void gossip_wake(struct gossip *gossip, struct node_state *state) {
         gossip->fresh_due_ns = time_earlier(gossip->fresh_due_ns, due_ns);
     } else if (gossip->tick_due_ns == TIME_NEVER) {
         gossip->tick_due_ns = next_periodic_tick(gossip, state);
+    }
+}
+
+void gossip_hasten_tick(struct gossip *gossip, const struct node_state *state) {
+    const uint64_t due_ns = state->now_ns + REPEAT_WINDOWS * state->settings.gossip_window_ns;
+    if (is_event_driven(state)) {
+        gossip->tick_due_ns = time_earlier(gossip->tick_due_ns, due_ns);
+        gossip->is_tick_hastened = true;
     }
 }
 

@@ -4,6 +4,9 @@
 #include "membership/state/node_state.h"
 #include "membership/state/suspicion.h"
 
+/* Up to this many members can return without any challenge being left to other nodes. */
+enum { RETURNED_UNSHARED = 4 };
+
 void challenges_init(struct challenges *challenges, const struct node_state *state) {
     *challenges = (struct challenges){.by_name = map_of(state->memory, HENGE_MEMORY_MEMBER),
                                       .due_ns = TIME_NEVER};
@@ -38,6 +41,13 @@ static uint32_t subject_of(const struct node_state *state, const struct deferred
                : NO_SLOT;
 }
 
+/* Many nodes may get the same reports. If each challenges in another order, gossip delivers most
+ * refutations before they are asked for. */
+static uint64_t draw_due_time(const struct challenges *challenges, struct node_state *state) {
+    const uint64_t spread_ns = challenges->count * state->replies.interval_ns;
+    return state->now_ns + random_below(&state->random, spread_ns);
+}
+
 bool challenges_defer(struct challenges *challenges, struct node_state *state,
                       const struct update *update, uint64_t sender) {
     const uint32_t *known = map_find(&challenges->by_name, update->name_hash);
@@ -54,14 +64,11 @@ bool challenges_defer(struct challenges *challenges, struct node_state *state,
         }
         challenges->count++;
     }
-    /* Many nodes may get the same reports. If each challenges in another order, gossip delivers
-     * most refutations before they are asked for. */
-    const uint64_t spread_ns = challenges->count * state->replies.interval_ns;
     challenges->reports[index] = (struct deferred_report){
         .name_hash = update->name_hash,
         .generation = update->liveness.generation,
         .reporter = update->reporters_count > 0 ? update->reporters[0] : sender,
-        .due_ns = state->now_ns + random_below(&state->random, spread_ns),
+        .due_ns = draw_due_time(challenges, state),
         .version = update->liveness.version};
     challenges->due_ns = time_earlier(challenges->due_ns, challenges->reports[index].due_ns);
     return true;
@@ -84,7 +91,16 @@ static struct update suspicion_of_report(const struct deferred_report *report) {
         .reporters = {report->reporter}};
 }
 
+/* Each member that has returned hands its table to a few nodes, and one challenge is enough for all
+ * of them. So a node's share is inversely proportional to the number of those members. */
+static bool leaves_to_others(struct node_state *state, const struct deferred_report *report,
+                             uint32_t returned) {
+    return report->tries == 0 && returned > RETURNED_UNSHARED &&
+           random_below(&state->random, returned) >= RETURNED_UNSHARED;
+}
+
 void challenges_step(struct challenges *challenges, struct node_state *state, uint64_t watermark_ns,
+                     uint32_t returned,
                      void (*on_unanswered)(void *context, const struct update *suspicion),
                      void *context) {
     if (challenges->due_ns > state->now_ns && !challenges->is_watermark_wanted) {
@@ -105,6 +121,9 @@ void challenges_step(struct challenges *challenges, struct node_state *state, ui
             const struct update suspicion = suspicion_of_report(report);
             drop(challenges, index);
             on_unanswered(context, &suspicion);
+        } else if (leaves_to_others(state, report, returned)) {
+            report->due_ns = draw_due_time(challenges, state);
+            due_ns = time_earlier(due_ns, report->due_ns);
         } else {
             challenges->is_watermark_wanted |= report->tries == CHALLENGE_TRIES;
             if (report->tries < CHALLENGE_TRIES && challenge_send(state, slot, report->version)) {

@@ -49,8 +49,10 @@ bool challenges_defer(struct challenges *challenges, struct node_state *state,
                       const struct update *update, uint64_t sender);
 
 /* Sends the challenges that are due, and calls `on_unanswered` with a SUSPECT for each report that
- * the member has not refuted. All packets that arrived before `watermark_ns` have been read. */
+ * the member has not refuted. All packets that arrived before `watermark_ns` have been read.
+ * `returned` is quiet_healing_members. */
 void challenges_step(struct challenges *challenges, struct node_state *state, uint64_t watermark_ns,
+                     uint32_t returned,
                      void (*on_unanswered)(void *context, const struct update *suspicion),
                      void *context);
 

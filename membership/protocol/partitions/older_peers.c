@@ -34,6 +34,10 @@ bool older_peer_may_not_acknowledge(const struct record *record) {
     return is_before_0_5(record);
 }
 
+bool older_peer_needs_flood(const struct record *record) {
+    return (record_features(record) & HENGE_FEATURE_OWNER_DIGEST) == 0;
+}
+
 static bool has_member_before_0_5(const struct node_state *state) {
     for (uint32_t slot = 1; slot < state->table.count; slot++) {
         const struct member *member = member_at(state, slot);

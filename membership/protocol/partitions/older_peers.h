@@ -25,5 +25,8 @@ void older_peers_complete_report(const struct node_state *state, struct head_cou
                                  struct death_report *report);
 /* True if the member may be too old to acknowledge a notice. */
 bool older_peer_may_not_acknowledge(const struct record *record);
+/* True if the member runs 0.6 or earlier, and so relies on gossip to clear its suspicions after a
+ * partition (quiet_healing.h). */
+bool older_peer_needs_flood(const struct record *record);
 
 #endif

@@ -22,6 +22,7 @@ henge_unit_test(test_membership TIER quick
 henge_unit_test(test_majority_rules TIER quick
     SOURCES majority/test_absences.c majority/test_departures.c majority/test_list_exchange.c
         majority/test_notices.c majority/test_own_side.c majority/test_owner_list.c
+        majority/test_quiet_healing.c
         majority/test_replacements.c majority/test_stale_reports.c majority/test_tables.c
         majority/test_owners_wire.c majority/test_removal_limits.c majority/scripted_peers.c
     LINK membership m)

@@ -269,7 +269,7 @@ Test(dissemination, status_leaves_room_for_payloads) {
     }
     uint32_t slot = membership_slots(membership) - 1;
     struct member_transition news = {.has_new_payload = true};
-    gossip_enqueue(&membership->gossip, &membership->state, slot, &news, false);
+    gossip_enqueue(&membership->gossip, &membership->state, slot, &news, GOSSIP_UNREDUCED);
     cr_assert_eq(gossip_entry_of(&membership->gossip, slot)->class, GOSSIP_PAYLOAD);
     cluster->loss_permille = 1000;
     cluster->nodes[0].is_dirty = true;
