@@ -62,7 +62,9 @@ spec:
           imagePullPolicy: IfNotPresent
           command: [quorum-store, "0.0.0.0:8000"]
           env: # the member's name is that of the pod, so it survives the loss of the volume
-            - {name: HENGE_BIND, value: "eth0:7946"}
+            - {name: HENGE_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: HENGE_ADVERTISE, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            - {name: HENGE_BIND, value: "0.0.0.0:7946"}
             - {name: HENGE_JOIN, value: "store-members:7946"}
             - {name: HENGE_KEY_FILE, value: /etc/henge/cluster.key}
             - {name: HENGE_DATA_DIR, value: /var/lib/henge}

@@ -10,24 +10,22 @@ static bool is_complete(const struct store *store, const struct henge_view *view
     return henge_transfers_view_has(store->transfers, view, span.first - 1, span.last);
 }
 
-/* After a restart or an absence, henge first has to find out whether this disk may still be used.
- * And on the minority side of a partition, the keys may have other owners by now. */
-static bool is_in_service(const struct store *store) {
+/* After a restart or an absence, henge first has to find out whether this disk may still be used. */
+static bool is_disk_accepted(const struct store *store) {
     const enum henge_transfers_state state = henge_transfers_get_state(store->transfers);
-    return (state == HENGE_TRANSFERS_INCOMPLETE || state == HENGE_TRANSFERS_COMPLETE) &&
-           henge_transfers_sees_majority(store->transfers);
+    return state == HENGE_TRANSFERS_INCOMPLETE || state == HENGE_TRANSFERS_COMPLETE;
 }
 
 static bool accepts(const struct store *store, const struct henge_view *view,
                     const struct request *request) {
-    if (request->rings != henge_view_rings_fingerprint(view, NULL)) {
+    if (request->rings != henge_view_rings_fingerprint(view, NULL) || !is_disk_accepted(store)) {
         return false;
     }
     switch (request->kind) {
     case READ:
     case WRITE:
-    case PURGE:
-        return is_in_service(store);
+    case PURGE: /* on the minority side of a partition, the keys may have other owners by now */
+        return henge_transfers_sees_majority(store->transfers);
     case FETCH: /* a source serves whatever it stores */
         return true;
     case REPAIR: /* an incomplete copy may have records that were deleted long ago */
