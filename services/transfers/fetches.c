@@ -143,9 +143,12 @@ static void retry_soon(struct henge_transfers *transfers) {
 
 /* Makes the range available again: to the next inquiry, or to the holder's next offer. */
 static void give_back(struct henge_transfers *transfers, const struct plan *plan) {
+    const struct candidate *holder = &plan->candidates[0];
+    /* The holder need not be readable: it will repeat its offer when it is. */
     struct store_peer *peer =
-        plan->is_handoff ? candidate_peer(transfers, &plan->candidates[0]) : NULL;
-    if (peer != NULL && !ranges_remove(&peer->taken, &transfers->memory, plan->range)) {
+        plan->is_handoff ? peer_table_find(&transfers->peers, holder->id) : NULL;
+    if (peer != NULL && peer->lifetime == holder->lifetime &&
+        !ranges_remove(&peer->taken, &transfers->memory, plan->range)) {
         ranges_clear(&peer->taken, &transfers->memory);
     }
     retry_soon(transfers);

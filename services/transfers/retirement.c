@@ -67,10 +67,8 @@ static void learn(struct henge_transfers *transfers, struct store_peer *member, 
     if (disk > member->disk.id && !member->is_up && !member->disk.is_uncovered) {
         witness_adopt(transfers, member, disk);
     }
-    if (disk == member->disk.id && fate > member->disk.fate && !member->disk.is_uncovered) {
-        member->disk.fate = fate;
-        transfers->must_replan = true;
-        transfers->save_ns = 0;
+    if (disk == member->disk.id) {
+        witness_fate(transfers, member, fate);
     }
 }
 
@@ -137,7 +135,7 @@ static bool is_owner(const struct henge_transfers *transfers, const struct store
 static void retire(struct henge_transfers *transfers, struct store_peer *member) {
     struct message message;
     if (member->disk.fate != FATE_EVICTED) {
-        learn(transfers, member, member->disk.id, FATE_RETIRED);
+        witness_fate(transfers, member, FATE_RETIRED);
     }
     roster_mark_out(transfers, member);
     log_write(transfers->env->log, HENGE_LOG_INFO,

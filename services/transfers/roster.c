@@ -53,10 +53,7 @@ void roster_note(struct henge_transfers *transfers, const struct store_note *not
         interrupt(transfers, peer);
     }
     if (note->kind == STORE_MEMBER_EVICTED && !is_outdated) {
-        if (peer_disk_is_covered(peer) && peer->disk.fate < FATE_EVICTED) {
-            peer->disk.fate = FATE_EVICTED;
-            transfers->save_ns = 0;
-        }
+        witness_fate(transfers, peer, FATE_EVICTED);
         roster_mark_out(transfers, peer);
     }
     transfers->view_number = 0;
@@ -304,6 +301,7 @@ static void evaluate_peers(struct henge_transfers *transfers) {
         transfers->has_legacy |= peer->is_up && peer->is_legacy;
         transfers->has_outsiders |= peer_is_paired(peer) && !peer->is_in_ring[HENGE_RING_CURRENT];
         if (peer->is_out && !peer_is_in_a_ring(peer)) {
+            ranges_clear(&peer->debt, &transfers->memory); /* it owns nothing */
             out++;
             oldest_out =
                 oldest_out == NULL || peer->seen_ns < oldest_out->seen_ns ? peer : oldest_out;

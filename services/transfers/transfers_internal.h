@@ -271,6 +271,8 @@ bool witness_move(struct henge_transfers *transfers, struct store_peer *peer, st
 void witness_abstain(struct henge_transfers *transfers, struct store_peer *peer);
 /* Replaces the record of the peer's disk. */
 void witness_adopt(struct henge_transfers *transfers, struct store_peer *peer, uint64_t disk);
+/* Advances the fate of the peer's disk, if that is covered. */
+void witness_fate(struct henge_transfers *transfers, struct store_peer *peer, enum disk_fate fate);
 /* Call this when the peer's marker or status has changed. */
 void witness_marker(struct henge_transfers *transfers, struct store_peer *peer, bool is_new_record);
 void witness_step(struct henge_transfers *transfers);

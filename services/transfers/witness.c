@@ -17,10 +17,14 @@ static bool is_watching(const struct store_peer *peer) {
            peer->marker.standing == STANDING_TRUSTED;
 }
 
+static bool can_claim(const struct store_peer *peer) {
+    return peer_disk_is_covered(peer) && peer->disk.fate < FATE_EVICTED;
+}
+
 bool witness_move(struct henge_transfers *transfers, struct store_peer *peer, struct range range,
                   bool is_loss) {
     /* A loss always counts, because the member may have crashed a moment ago. */
-    if (peer->disk.id == 0 || (!is_loss && is_watching(peer))) {
+    if (!can_claim(peer) || (!is_loss && is_watching(peer))) {
         return true;
     }
     peer->disk.watching_ns = transfers->now_ns;
@@ -40,6 +44,14 @@ void witness_adopt(struct henge_transfers *transfers, struct store_peer *peer, u
     peer->disk.id = disk;
     peer->disk.fate = FATE_HOLDER;
     witness_abstain(transfers, peer);
+}
+
+void witness_fate(struct henge_transfers *transfers, struct store_peer *peer, enum disk_fate fate) {
+    if (peer_disk_is_covered(peer) && fate > peer->disk.fate) {
+        peer->disk.fate = fate;
+        witness_abstain(transfers, peer);
+        transfers->must_replan = true;
+    }
 }
 
 static void forgive(struct henge_transfers *transfers, struct store_peer *peer) {
@@ -71,7 +83,7 @@ void witness_marker(struct henge_transfers *transfers, struct store_peer *peer,
     }
     if (disk->is_uncovered == marker->is_covered) {
         disk->is_uncovered = !marker->is_covered;
-        transfers->save_ns = 0;
+        witness_abstain(transfers, peer);
     }
     if (disk->is_uncovered && peer->is_up) {
         disk->fate = FATE_HOLDER;
