@@ -4,9 +4,10 @@
 #include "base/min_max.h"
 #include <string.h>
 
-/* The weights are the log-likelihood ratios of a lost and an answered ping, in units of 0.4. At 10%
- * loss, the sum reaches EVIDENCE_ENOUGH about once in 10^8 pings, and at 40% after about 30. */
-enum { WEIGHT_LOST = 3, WEIGHT_ANSWERED = 2, EVIDENCE_ENOUGH = 40, EVIDENCE_MAX = 60 };
+/* The weights are the log-likelihood ratios of a lost and a completed round trip, in units of 0.4.
+ * At 10% loss, the sum reaches EVIDENCE_ENOUGH less than once in 10^8 round trips, and at 40% after
+ * about 40. */
+enum { WEIGHT_LOST = 3, WEIGHT_ANSWERED = 2, EVIDENCE_ENOUGH = 46, EVIDENCE_MAX = 70 };
 
 /* The low bits stand for the first ping and its retries, in that order. */
 enum reply {
@@ -18,8 +19,7 @@ enum reply {
 
 enum outcome {
     OUTCOME_NONE = 0,
-    OUTCOME_PROMPT,   /* the first ping was answered */
-    OUTCOME_DETOURED, /* the path to this peer is broken, which paths.h reports */
+    OUTCOME_PROMPT, /* the first ping was answered */
     OUTCOME_FAILED,
     OUTCOME_RETRIED, /* this and the following ones have lost a ping */
     OUTCOME_STREAMED,
@@ -87,7 +87,7 @@ static unsigned reply_of(const struct detector *detector, const struct incoming 
  * Its held status would not show that, since the members on this side learn of the death too. */
 static bool is_from_outside(const struct detector *detector, const struct incoming *incoming) {
     if (incoming->peer == NULL ||
-        (incoming->message->header.type == MESSAGE_ACK && incoming->source->stream != 0)) {
+        (incoming->message->header.type != MESSAGE_PING && incoming->source->stream != 0)) {
         return false;
     }
     const uint32_t slot = peers_slot(&detector->peers, incoming->peer);
@@ -99,15 +99,34 @@ static bool is_from_outside(const struct detector *detector, const struct incomi
     return (outcomes & 1U << OUTCOME_DEAD) != 0 && (outcomes & 1U << OUTCOME_PROMPT) == 0;
 }
 
+static unsigned prober_of(const struct probe *probe, const struct incoming *incoming) {
+    const struct probe_message *reply = incoming->message;
+    if (reply->sequence != probe->sequence_indirect || incoming->source->stream != 0) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < probe->probers_asked; i++) {
+        if (probe->probers[i] == reply->header.source_name_hash) {
+            return 1U << i;
+        }
+    }
+    return 0;
+}
+
 void link_quality_received(struct detector *detector, const struct incoming *incoming) {
-    if (link_quality_withholds_refutation(&detector->link) && is_from_outside(detector, incoming)) {
+    struct link_quality *link = &detector->link;
+    const uint8_t type = incoming->message->header.type;
+    if (link_quality_withholds_refutation(link) && is_from_outside(detector, incoming)) {
         resume_refuting(detector);
         report(detector);
     }
-    if (incoming->message->header.type == MESSAGE_ACK) {
-        detector->link.replies |= (uint16_t)reply_of(detector, incoming);
-    } else if (incoming->source->stream != 0) {
-        detector->link.is_stream_pinged = link_quality_withholds_refutation(&detector->link);
+    if (type == MESSAGE_PING) {
+        link->is_stream_pinged |=
+            incoming->source->stream != 0 && link_quality_withholds_refutation(link);
+        return;
+    }
+    link->probers |= (uint8_t)prober_of(&detector->probes[0], incoming);
+    if (type == MESSAGE_ACK) {
+        link->replies |= (uint16_t)reply_of(detector, incoming);
     }
 }
 
@@ -134,7 +153,7 @@ static enum outcome outcome_of(const struct detector *detector, const struct pro
     }
     if (link->replies == REPLY_FORWARDED &&
         is_path_in_doubt(&detector->paths, probe->target.slot)) {
-        return OUTCOME_DETOURED;
+        return OUTCOME_NONE; /* paths.h reports a broken path */
     }
     if ((link->replies & REPLY_STREAM) != 0) {
         return OUTCOME_STREAMED;
@@ -142,12 +161,33 @@ static enum outcome outcome_of(const struct detector *detector, const struct pro
     return link->replies != 0 ? OUTCOME_RETRIED : OUTCOME_FAILED;
 }
 
-/* Counts the pings of a successful probe, up to the first that was answered. */
-static void weigh(struct link_quality *link, const struct probe *probe) {
+/* Counts the round trips of a successful probe: its pings up to the first that was answered, and
+ * its requests to indirect probers, which reply whether or not they reach the target. */
+static void weigh(struct detector *detector, const struct probe *probe) {
+    struct link_quality *link = &detector->link;
     const unsigned direct = link->replies & REPLY_DIRECT;
-    const int lost = direct != 0 ? __builtin_ctz(direct) : 1 + (int)probe->retries;
-    const int sum = link->evidence + lost * WEIGHT_LOST - (direct != 0 ? WEIGHT_ANSWERED : 0);
+    int lost = direct != 0 ? __builtin_ctz(direct) : 1 + (int)probe->retries;
+    int answered = direct != 0;
+    if (lost > 0 && detector->settings.profile->has_nacks) {
+        const int replied = __builtin_popcount(link->probers);
+        answered += replied;
+        lost += (int)probe->probers_asked - replied;
+    }
+    const int sum = link->evidence + lost * WEIGHT_LOST - answered * WEIGHT_ANSWERED;
     link->evidence = (uint8_t)min_of(max_of(sum, 0), (int)EVIDENCE_MAX);
+}
+
+static void add_sample(struct detector *detector, const struct probe *probe) {
+    struct link_quality *link = &detector->link;
+    const enum outcome outcome = outcome_of(detector, probe);
+    if (outcome == OUTCOME_NONE) {
+        return;
+    }
+    memmove(&link->samples[1], &link->samples[0], (LINK_SAMPLES - 1) * sizeof(link->samples[0]));
+    link->samples[0] = (struct link_sample){(uint16_t)probe->target.slot, (uint8_t)outcome};
+    if (outcome != OUTCOME_FAILED) {
+        weigh(detector, probe);
+    }
 }
 
 /* Returns LINK_LOSSY and LINK_STREAMED, as far as they apply. */
@@ -209,16 +249,10 @@ void link_quality_sample(struct detector *detector) {
     }
     link->generation = detector->generation;
     link->version = detector->version;
-    if (probe->sequence_direct == 0) {
-        return;
+    if (probe->sequence_direct != 0) {
+        add_sample(detector, probe);
     }
-    const enum outcome outcome = outcome_of(detector, probe);
-    memmove(&link->samples[1], &link->samples[0], (LINK_SAMPLES - 1) * sizeof(link->samples[0]));
-    link->samples[0] = (struct link_sample){(uint16_t)probe->target.slot, (uint8_t)outcome};
-    if (outcome == OUTCOME_PROMPT || outcome >= OUTCOME_RETRIED) {
-        weigh(link, probe);
-    }
-    link->replies = 0;
+    link->replies = link->probers = 0;
     /* udp_blocked reports this fault, and its end should leave no warning behind. */
     if (detector->datagram_path.is_blocked) {
         link->evidence = 0;

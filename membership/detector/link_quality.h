@@ -3,7 +3,7 @@
  *
  * Packet loss. Most probes succeed only on a retry, through an indirect prober or over a stream.
  * Among thousands of nodes with moderate loss, some node always has such a streak by chance. So the
- * lost pings must also pass a sequential test (Page, Biometrika 41, 1954), which weighs a loss of
+ * lost round trips must also pass a sequential test (Page, Biometrika 41, 1954), which weighs a loss of
  * 40% in each direction against one of 10%.
  *
  * A death that this node would not hear of. If a firewall passes only its outgoing connections, its
@@ -33,6 +33,7 @@ struct link_quality {
     uint64_t generation;     /* the incarnation of this node that they are about */
     uint32_t version;
     uint16_t replies;      /* enum reply flags, for the periodic probe that began last */
+    uint8_t probers;       /* bit i is set once its indirect prober i has replied by datagram */
     uint8_t evidence;      /* of loss: the cumulative sum of the sequential test */
     uint8_t findings;      /* enum link_findings */
     bool is_stream_pinged; /* since LINK_DECLARED_DEAD was found */
@@ -42,7 +43,7 @@ struct link_quality {
 /* Call it just before the next periodic probe begins. By then, the replies that lost the race to
  * complete the last one have arrived too. */
 void link_quality_sample(struct detector *detector);
-/* Call it for each PING for this incarnation and each ACK, before refuting its held status. */
+/* Call it for each PING for this incarnation and each ACK and NACK, before refuting its held status. */
 void link_quality_received(struct detector *detector, const struct incoming *incoming);
 /* True while the members that consider this node dead cannot reach it. */
 bool link_quality_withholds_refutation(const struct link_quality *link);

@@ -229,6 +229,7 @@ static void receive_ack(struct detector *detector, struct incoming *incoming) {
 
 static void receive_nack(struct detector *detector, const struct incoming *incoming) {
     contact(detector, incoming, 0);
+    link_quality_received(detector, incoming);
     for (uint32_t i = 0; i < detector->probes_count; i++) {
         if (probe_nacked(&detector->probes[i], incoming->message->sequence,
                          incoming->message->header.source_name_hash)) {
