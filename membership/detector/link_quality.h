@@ -3,8 +3,8 @@
  *
  * Packet loss. Most probes succeed only on a retry, through an indirect prober or over a stream.
  * Among thousands of nodes with moderate loss, some node always has such a streak by chance. So the
- * lost round trips must also pass a sequential test (Page, Biometrika 41, 1954), which weighs a loss of
- * 40% in each direction against one of 10%.
+ * lost round trips must also pass a sequential test (Page, Biometrika 41, 1954), which weighs a
+ * loss of 40% in each direction against one of 10%.
  *
  * A death that this node would not hear of. If a firewall passes only its outgoing connections, its
  * probes succeed while the others declare it dead. Their ACKs over streams say so. A refutation
@@ -43,7 +43,7 @@ struct link_quality {
 /* Call it just before the next periodic probe begins. By then, the replies that lost the race to
  * complete the last one have arrived too. */
 void link_quality_sample(struct detector *detector);
-/* Call it for each PING for this incarnation and each ACK and NACK, before refuting its held status. */
+/* Call it for each ACK, NACK and PING for this incarnation, before refuting a held status. */
 void link_quality_received(struct detector *detector, const struct incoming *incoming);
 /* True while the members that consider this node dead cannot reach it. */
 bool link_quality_withholds_refutation(const struct link_quality *link);
