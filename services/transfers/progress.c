@@ -484,6 +484,7 @@ enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64
     if (status == HENGE_OK) {
         *next_ns_out = step(transfers, had_events);
     } else {
+        settled_withdraw(transfers);
         complete_publish(transfers);
         *next_ns_out = now_ns + RECHECK_NS;
     }

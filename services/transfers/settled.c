@@ -70,11 +70,16 @@ static bool add_if_present(struct henge_transfers *transfers, const void *unused
     return ranges_add(&transfers->settled, &transfers->memory, *piece);
 }
 
+void settled_withdraw(struct henge_transfers *transfers) {
+    transfers->must_publish |= transfers->settled.count > 0;
+    ranges_clear(&transfers->settled, &transfers->memory);
+    transfers->situation = 0;
+}
+
 void settled_step(struct henge_transfers *transfers) {
     const uint64_t situation = situation_of(transfers);
     if (situation != transfers->situation) {
-        transfers->must_publish |= transfers->settled.count > 0;
-        ranges_clear(&transfers->settled, &transfers->memory);
+        settled_withdraw(transfers);
         transfers->situation = situation;
         transfers->situation_due_ns = transfers->now_ns + transfers->keep_ns;
     }

@@ -342,6 +342,7 @@ void retirement_step(struct henge_transfers *transfers);
 
 /* settled.c */
 bool settled_is_tidy(const struct henge_transfers *transfers);
+void settled_withdraw(struct henge_transfers *transfers);
 void settled_step(struct henge_transfers *transfers);
 
 /* exchange.c */

@@ -327,6 +327,23 @@ Test(quorum_writes, one_complete_copy_is_no_refill) {
     expect_admitted_with_data(2);
 }
 
+Test(quorum_writes, five_replicas_are_refilled_from_three) {
+    stores_options.replicas = 5;
+    set_removal_delay(LONG_DELAY);
+    form(MEMBERS);
+    stores_stop(3);
+    stores_stop(LAST);
+    stores_stop(2);
+    start_empty(2, 0);
+    run(60 * SECOND);
+    cr_expect_gt(stores[2][0].fetches, 0);
+    cr_expect_eq(stores_complete_share(2), 0);
+    start_with_disk(3, 0);
+    restart(2, 0); /* these stores never retry a fetch */
+    run(30 * SECOND);
+    cr_expect_eq(state_of(2), HENGE_TRANSFERS_COMPLETE);
+}
+
 Test(quorum_writes, too_few_owners_are_no_refill) {
     form(3);
     cr_assert_eq(henge_node_leave(hosts[2].node, 5 * SECOND), HENGE_OK);
