@@ -13,18 +13,14 @@ uint32_t writes_quorum(void) {
 
 bool writes_can_ask(const struct member *from, const struct member *to) {
     return member_is_responsive(to) && network_connects(from, to) &&
+           (to->transfers == NULL || henge_transfers_get_state(to->transfers) >= HENGE_TRANSFERS_INCOMPLETE) &&
            (!world.parameters.is_fenced || view_rings(from) == view_rings(to));
 }
 
 /* Rule 5 of docs/transfers.md: with quorums, only a member that sees a majority serves. */
-bool writes_is_serving(const struct member *member) {
-    return henge_transfers_sees_majority(member->transfers) &&
-           henge_transfers_get_state(member->transfers) >= HENGE_TRANSFERS_INCOMPLETE;
-}
-
 static bool accepts(const struct member *member, uint32_t key) {
     return view_is_replica(member, key) &&
-           (!world.parameters.uses_quorums || writes_is_serving(member));
+           (!world.parameters.uses_quorums || henge_transfers_sees_majority(member->transfers));
 }
 
 bool writes_is_acknowledged(const struct owners *owners, member_set accepted) {

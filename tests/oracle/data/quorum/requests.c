@@ -8,7 +8,7 @@
 enum { READS_PER_TICK = 16, TICKS_PER_DELETE = 3, TICKS_PER_COLLECTION = 10 };
 
 static bool serves(const struct member *member) {
-    return member_is_responsive(member) && writes_is_serving(member);
+    return member_is_responsive(member) && henge_transfers_sees_majority(member->transfers);
 }
 
 /* Returns those of `members` that answer the coordinator. */

@@ -106,7 +106,7 @@ static bool read_sources(const struct engine *engine, struct fetch *fetch) {
     henge_reader_begin(engine->machine->reader, &view);
     for (uint32_t i = 0; i < event.sources_count && complete < event.sources_needed; i++) {
         const struct engine *source = engine_reach(engine, view, event.sources[i]);
-        if (source == NULL) {
+        if (!engine_is_accepted(source)) {
             down++;
             continue;
         }

@@ -78,9 +78,14 @@ static inline bool engine_is_open(const struct engine *engine) {
            !engine->is_refused && !engine->is_hung;
 }
 
-static inline bool engine_serves(const struct engine *engine) {
-    return engine_is_open(engine) && henge_transfers_sees_majority(engine->transfers) &&
+/* Whether it lets other members fetch. */
+static inline bool engine_is_accepted(const struct engine *engine) {
+    return engine_is_open(engine) &&
            henge_transfers_get_state(engine->transfers) >= HENGE_TRANSFERS_INCOMPLETE;
+}
+
+static inline bool engine_serves(const struct engine *engine) {
+    return engine_is_accepted(engine) && henge_transfers_sees_majority(engine->transfers);
 }
 
 /* The keys are evenly spaced. */
