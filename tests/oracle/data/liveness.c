@@ -6,6 +6,7 @@
 #include "tests/oracle/data/view.h"
 #include "tests/oracle/data/writes.h"
 #include <inttypes.h>
+#include <string.h>
 
 enum { CHECK_MS = 1000, OPERATOR_MS = 60000, DEADLINE_MS = 300000 };
 
@@ -136,6 +137,21 @@ static bool is_converged(void) {
            holds_for_all(is_active, roster) && is_data_in_place(roster);
 }
 
+/* Unless all members declare their quorum, one that was given up is a holder until it is evicted.
+ * If they do, it may still be needed because other copies have lapsed too, but then henge must name
+ * it. */
+static bool needs_eviction(const struct member *dead) {
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        struct henge_stats stats = {.size_bytes = sizeof(stats)};
+        if (world.members[i].state == MEMBER_SERVING &&
+            henge_stats_get(world.members[i].node, &stats) == HENGE_OK &&
+            stats.transfers_is_blocked && strcmp(stats.transfers_waiting_for, dead->name) == 0) {
+            return true;
+        }
+    }
+    return world.parameters.declarers != DECLARERS_ALL;
+}
+
 /* If every node that saw a member leave has restarted, they can all take it for a dead owner, which
  * the storage policy keeps. Only an operator knows better. Nodes that disagree get no such help. */
 static void evict_retired_owners(void) {
@@ -148,12 +164,10 @@ static void evict_retired_owners(void) {
         }
     }
     for (uint32_t i = 0; i < world.stores_used; i++) {
-        /* Unless all members declare their quorum, a dead one is a holder until it is evicted. */
-        const bool is_holder =
-            world.members[i].has_old_disk && world.parameters.declarers != DECLARERS_ALL;
+        const bool is_holder = world.members[i].has_old_disk && needs_eviction(&world.members[i]);
         if (set_has(kept, i) || is_holder) {
             struct member *member = &world.members[__builtin_ctz(roster)];
-            tally("members", "evicted after a forgotten leave");
+            tally("members", is_holder ? "evicted as a holder" : "evicted after a forgotten leave");
             trace(member, "evicts %s", world.members[i].name);
             member_enter(member);
             const enum henge_status status = henge_node_evict(member->node, world.members[i].name);

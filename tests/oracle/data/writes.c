@@ -13,7 +13,8 @@ uint32_t writes_quorum(void) {
 
 bool writes_can_ask(const struct member *from, const struct member *to) {
     return member_is_responsive(to) && network_connects(from, to) &&
-           (to->transfers == NULL || henge_transfers_get_state(to->transfers) >= HENGE_TRANSFERS_INCOMPLETE) &&
+           (to->transfers == NULL ||
+            henge_transfers_get_state(to->transfers) >= HENGE_TRANSFERS_INCOMPLETE) &&
            (!world.parameters.is_fenced || view_rings(from) == view_rings(to));
 }
 

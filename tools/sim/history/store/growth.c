@@ -4,7 +4,7 @@
 #include "tools/sim/history/fleet/inspection.h"
 #include "tools/sim/history/judge/judge.h"
 
-enum { FORMER_MEMBER_BYTES = 64, PATIENCE = 60 /* in periods */ };
+enum { FORMER_MEMBER_BYTES = 96, PATIENCE = 60 /* in periods */ };
 
 static size_t saved_bytes(const struct server *server) {
     return directory_bytes(server->machine.data_dir, ".store-");

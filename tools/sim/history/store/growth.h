@@ -5,7 +5,7 @@
 
 #include "tools/sim/history/store/store.h"
 
-/* Call the first after store_found, and the second after the last review. */
+/* Call the first after store_found, and the second in a settled cluster. */
 void growth_measure(struct store *store);
 void growth_judge(struct store *store);
 

@@ -2,6 +2,7 @@
 #include "tools/sim/history/store/outages.h"
 #include "base/assert.h"
 #include "tools/sim/history/operator/choices.h"
+#include "tools/sim/history/store/growth.h"
 #include "tools/sim/history/store/procedures.h"
 #include "tools/sim/history/store/repairs.h"
 #include <string.h>
@@ -166,6 +167,7 @@ void outage_evict_two(struct cluster *cluster) {
     const struct servers victims = some_members(cluster, 2, NULL);
     const bool share_keys = (victims.all[0]->kept_keys & victims.all[1]->kept_keys) != 0;
     begin(cluster, "two machines die, and are evicted");
+    growth_judge(store_of(cluster)); /* an earlier machine must not be needed for the refill */
     for (uint32_t i = 0; i < victims.count; i++) {
         crash(cluster, victims.all[i]);
         victims.all[i]->was_refilled = false;
