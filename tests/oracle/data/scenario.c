@@ -183,6 +183,7 @@ static bool run_round(uint32_t kinds, uint64_t quiet_ms) {
         return false;
     }
     if (world_keeps_quorums()) {
+        copies_begin_round();
         losses_begin_round();
     }
     for (uint32_t count = between(1, 8); count > 0; count--) {

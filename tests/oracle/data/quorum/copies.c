@@ -11,6 +11,7 @@ enum { CHECK_MS = 1000, SETTLE_MS = 5000, DEADLINE_MS = 90000 };
 /* Each member's current owners of every key, and the rings for which they were looked up. */
 static member_set owners_for[STORES_MAX][KEYS];
 static uint64_t rings_for[STORES_MAX];
+static member_set given_up_earlier; /* than this round */
 
 static bool has_majority(const struct member *member) {
     return member_is_responsive(member) && henge_node_has_majority(member->node);
@@ -35,6 +36,10 @@ static void find_owners(member_set owners_out[KEYS]) {
     }
 }
 
+void copies_begin_round(void) {
+    given_up_earlier = ~world_roster() & (set_of(world.stores_used) - 1);
+}
+
 void copies_track(void) {
     member_set owners[KEYS], majority = 0;
     find_owners(owners);
@@ -54,6 +59,20 @@ void copies_track(void) {
     }
 }
 
+/* A member that was away must learn from a majority that it has been an owner throughout. Those
+ * that have joined or lost their disks since the last settled point cannot tell it. */
+static bool has_witnesses(member_set up) {
+    member_set members = 0, witnesses = 0;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        const struct member *member = &world.members[i];
+        members |= !member->is_retired || (member->has_old_disk && !set_has(given_up_earlier, i))
+                       ? set_of(i)
+                       : 0;
+        witnesses |= member->is_witness && set_has(up, i) ? set_of(i) : 0;
+    }
+    return 2 * set_count(witnesses) > set_count(members);
+}
+
 static bool can_read_all(const struct member *member, member_set up, bool is_overdue) {
     if (henge_transfers_sees_majority(member->transfers) != has_majority(member)) {
         if (is_overdue) {
@@ -62,11 +81,11 @@ static bool can_read_all(const struct member *member, member_set up, bool is_ove
         }
         return false;
     }
-    for (uint32_t key = 0; key < KEYS && has_majority(member); key++) {
+    for (uint32_t key = 0; key < KEYS && has_majority(member) && has_witnesses(up); key++) {
         const struct owners owners = view_owners(member, key);
         const member_set intact = world.keys[key].kept & owners.current & up;
-        if (set_count(intact) >= writes_quorum() &&
-            set_count(owners.next & up) >= writes_quorum() && !requests_read(member, key)) {
+        if (writes_is_acknowledged(&owners, intact | (up & ~owners.current)) &&
+            !requests_read(member, key)) {
             if (is_overdue) {
                 fail(FAILURE_UNAVAILABLE, "%s cannot read key %u, although %s have kept it",
                      member->name, key, text_of_set(intact).chars);
@@ -88,7 +107,9 @@ static bool is_readable(bool is_overdue) {
         is_fine = !set_has(up, i) || can_read_all(&world.members[i], up, is_overdue);
     }
     if (is_fine) {
-        tally("outages that were judged", has_any ? "with a majority" : "without");
+        tally("outages that were judged", !has_any            ? "without a majority"
+                                          : has_witnesses(up) ? "in full"
+                                                              : "without a majority of witnesses");
     }
     return is_fine;
 }

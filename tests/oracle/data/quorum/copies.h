@@ -6,7 +6,9 @@
 
 #include "tests/oracle/data/world.h"
 
-/* Updates each member's has_kept. Call it in every tick. */
+/* Call this when the cluster has converged. */
+void copies_begin_round(void);
+/* Updates each key's `kept`. Call it in every tick. */
 void copies_track(void);
 /* Ends all faults, except that the members that are down stay down. Then waits until each store and
  * its node agree on whether they have a majority, and each member that has one can read every key

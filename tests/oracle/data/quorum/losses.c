@@ -85,6 +85,7 @@ static bool power_off(struct member *member, const char *fault, uint64_t until_m
     trace(member, "FAULT its disk is %s", fault);
     member_stop(member, STOP_POWER_LOSS, until_ms);
     forget_copies(member);
+    member->is_witness = false;
     return true;
 }
 
@@ -114,7 +115,6 @@ static bool give_up(struct member *member, const char *fault) {
         return false;
     }
     member->is_retired = member->should_drain = member->has_old_disk = true;
-    member->is_witness = false;
     member_add(world.stores_used, 0);
     return true;
 }

@@ -48,23 +48,22 @@ bool requests_read(const struct member *coordinator, uint32_t key) {
     const struct owners owners = view_owners(coordinator, key);
     const member_set answered =
         serves(coordinator) ? answering(coordinator, owners.current | owners.next) : 0;
-    member_set complete = 0;
+    /* A current owner answers only where it is complete, and a pending one always does. */
+    member_set replies = answered & ~owners.current;
+    bool has_quorum = false;
     for (uint32_t i = 0; i < world.stores_used; i++) {
         if (set_has(answered & owners.current, i) &&
             henge_transfers_has(world.members[i].transfers, hash - 1, hash)) {
-            complete |= set_of(i);
+            replies |= set_of(i);
         }
     }
-    if (set_count(complete) < writes_quorum() ||
-        set_count(answered & owners.next) < writes_quorum()) {
-        return false;
-    }
-    for (member_set subset = complete; subset != 0; subset = (subset - 1) & complete) {
-        if (set_count(subset) == writes_quorum()) {
+    for (member_set subset = replies; subset != 0; subset = (subset - 1) & replies) {
+        if (writes_is_acknowledged(&owners, subset)) {
             judge_quorum(coordinator, key, subset);
+            has_quorum = true;
         }
     }
-    return true;
+    return has_quorum;
 }
 
 /* Deletes about half of a key's records, including those whose write has failed. */

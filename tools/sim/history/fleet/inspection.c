@@ -63,7 +63,12 @@ bool inspect_is_removal_too_costly(const struct henge_node *node) {
 }
 
 uint32_t inspect_missing_holders(const struct henge_transfers *transfers) {
-    return transfers->holders_missing;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        count += peer_is_missing(peer) && !peer_is_in_a_ring(peer);
+    }
+    return count;
 }
 
 bool inspect_has_left(const struct henge_node *node) {

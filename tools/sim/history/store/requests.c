@@ -61,28 +61,42 @@ bool request_write(const struct engine *via, uint32_t key, struct row change, ui
     return current >= STORE_QUORUM && next >= STORE_QUORUM;
 }
 
-bool request_read(const struct engine *via, uint32_t key, struct answer *answer_out) {
+/* A current owner answers only where it is complete, and a pending one always does. */
+static struct replicas answering(const struct engine *via, uint32_t key) {
     const struct replicas replicas = replicas_of(via, key);
-    struct row rows[STORE_REPLICAS];
-    uint32_t current = 0, next = 0;
-    *answer_out = (struct answer){.always = UINT64_MAX};
+    const uint64_t rings = replicas.count > 0 ? rings_of(via) : 0;
+    struct replicas found = {.count = 0};
     for (uint32_t i = 0; i < replicas.count; i++) {
-        const struct engine *engine = replicas.all[i].engine;
-        if (rings_of(engine) != rings_of(via)) {
-            continue;
-        }
-        next += replicas.all[i].is_next;
-        if (replicas.all[i].is_current && engine_has(engine, key)) {
-            for (uint32_t other = 0; other < current; other++) {
-                struct row merged = rows[other];
-                row_merge(&merged, engine->rows[key]);
-                answer_out->always &= merged.records;
-                answer_out->sometimes |= merged.records;
-            }
-            rows[current++] = engine->rows[key];
+        const struct replica *replica = &replicas.all[i];
+        if (rings_of(replica->engine) == rings &&
+            (!replica->is_current || engine_has(replica->engine, key))) {
+            found.all[found.count++] = *replica;
         }
     }
-    return current >= STORE_QUORUM && next >= STORE_QUORUM;
+    return found;
+}
+
+bool request_read(const struct engine *via, uint32_t key, struct answer *answer_out) {
+    const struct replicas replicas = answering(via, key);
+    bool has_quorum = false;
+    *answer_out = (struct answer){.always = UINT64_MAX};
+    for (uint32_t subset = 1; subset < 1U << replicas.count; subset++) {
+        struct row merged = {0};
+        uint32_t current = 0, next = 0;
+        for (uint32_t i = 0; i < replicas.count; i++) {
+            if ((subset >> i & 1) != 0) {
+                row_merge(&merged, replicas.all[i].engine->rows[key]);
+                current += replicas.all[i].is_current;
+                next += replicas.all[i].is_next;
+            }
+        }
+        if (current >= STORE_QUORUM && next >= STORE_QUORUM) {
+            has_quorum = true;
+            answer_out->always &= merged.records;
+            answer_out->sometimes |= merged.records;
+        }
+    }
+    return has_quorum;
 }
 
 static bool is_settled(const struct engine *engine, uint32_t key) {
