@@ -221,6 +221,12 @@ bool membership_report(struct membership *membership, const struct detector_repo
     case REPORT_UNEXPECTED_PING:
         note_unknown(&membership->anti_entropy, is_member ? slot : NO_SLOT, report);
         return true;
+    case REPORT_CONGESTED:
+        if (is_member) {
+            repeat_budget_congested(node_state_budget(state, slot), state->settings.probe_period_ns,
+                                    now_ns);
+        }
+        return true;
     default:
         return handle_own_state(membership, report);
     }

@@ -98,7 +98,8 @@ void datagram_path_acked(struct detector *detector, const struct incoming *ack) 
     const uint64_t bit = bit_of(peers_slot(&detector->peers, ack->peer));
     if (ack->source->stream == 0) {
         stream_peers->slots &= ~bit;
-    } else if (ack->message->sequence == stream_peers->sequence) {
+    } else if (ack->message->sequence == stream_peers->sequence &&
+               !path_budget_is_congested(detector, ack->peer)) {
         stream_peers->slots |= bit;
     }
 }

@@ -11,6 +11,7 @@
  *     own_liveness.c  this node's version, local health and pauses
  *     datagram_path.c whether this node's datagrams are blocked
  *     link_quality.h  whether it loses many of them, or is dead without knowing
+ *     congestion.c    whether the link to a zone is congested
  *     paths.h         which peers answer this node directly
  *
  * Detector thread only. */
@@ -36,6 +37,7 @@ enum {
     NACK_PERCENT = 80, /* of the remaining time, so the NACK arrives before the probe ends */
     PENDING_REPORTS_MAX = 64,
     HINTED_PEERS_MAX = 4, /* peers probed on the hints of one source within half a period */
+    SENT_TIMES = 32,
     HINT_HISTORY_MAX = 16,
     HINT_HISTORY_PERIODS = 4,
     SILENCE_CHECKS_MAX = 4,   /* at a time; they count toward VERIFICATIONS_MAX */
@@ -205,9 +207,10 @@ struct detector {
     struct detector_counters counters;
     uint64_t now_ns; /* the time of the current call */
     uint32_t sequence;
-    struct rtt rtt_of_all; /* across all peers; used for a peer that has not been measured */
-    uint64_t backlog_ns;   /* as capped by detector_backlog */
-    uint32_t contact_slot; /* the peer whose message arrived last; 0 before the first */
+    uint32_t sent_us[SENT_TIMES]; /* by sequence number, for the latest ones; wraps around */
+    struct rtt rtt_of_all;        /* across all peers; used for a peer that has not been measured */
+    uint64_t backlog_ns;          /* as capped by detector_backlog */
+    uint32_t contact_slot;        /* the peer whose message arrived last; 0 before the first */
 
     /* Schedule. */
     uint64_t next_period_ns;  /* TIME_NEVER if there is no peer to probe */
@@ -412,6 +415,13 @@ void datagram_path_acked(struct detector *detector, const struct incoming *ack);
 bool datagram_path_needs_stream(const struct detector *detector, uint32_t slot);
 /* Call after notify_outcome. */
 void datagram_path_probe_failed(struct detector *detector);
+
+/* congestion.c */
+void congestion_sequence_used(struct detector *detector);
+/* Call it for a known peer's own ACK. */
+void congestion_acked(struct detector *detector, const struct incoming *ack);
+/* The timeout that the congestion of the peer's zone calls for, or 0. */
+uint64_t congestion_timeout_ns(const struct detector *detector, const struct peer *peer);
 
 /* own_liveness.c */
 /* Refutes a suspicion with a higher version, unless this node's version is already higher.

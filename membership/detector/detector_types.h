@@ -74,7 +74,8 @@ enum report_kind {
     /* A process has pinged this node over a stream, although its generation is unknown or, with
      * `flag`, this node's probes fail to reach it. `slot` is that of its name or 0, and `number`
      * has the low bits of its name hash. */
-    REPORT_UNEXPECTED_PING
+    REPORT_UNEXPECTED_PING,
+    REPORT_CONGESTED /* answers from the zone of the peer in `slot` are late (congestion.c) */
 };
 
 enum path_flags {

@@ -59,7 +59,7 @@ struct path_check *path_checks_find(const struct path_checks *checks, uint32_t s
     return NULL;
 }
 
-static bool needs_check(const struct detector *detector, uint32_t slot) {
+bool path_needs_check(const struct detector *detector, uint32_t slot) {
     const struct peer *peer = peers_at(&detector->peers, slot);
     return peer != NULL && path_is_tracked(peers_known(&detector->peers, peer)) &&
            (slot_flags_get(&detector->paths.unreachable, slot) & PATH_UNREACHABLE) == 0 &&
@@ -75,17 +75,25 @@ bool path_checks_begin(struct detector *detector, uint32_t slot, enum path_check
         running->cause == CHECK_FOR_PROBE) {
         running->cause = CHECK_FOR_HINT;
     }
-    if (is_throttled || !needs_check(detector, slot) ||
+    if (is_throttled || !path_needs_check(detector, slot) ||
         !memory_grow_array(detector->memory, &checks->active, &checks->capacity, checks->count,
                            PATH_CHECKS_MAX, sizeof(*checks->active), HENGE_MEMORY_MEMBER)) {
         return false;
     }
-    checks->active[checks->count++] = (struct path_check){
-        .due_ns = detector->now_ns, .slot = (uint16_t)slot, .cause = (uint8_t)cause};
+    const struct peers *peers = &detector->peers;
+    const uint32_t budget = path_budget_index(detector, peers_known(peers, peers_at(peers, slot)));
+    /* A connection check follows an answer, not a loss. */
+    if (cause != CHECK_FOR_CONNECTION && !path_budget_draw(detector, budget)) {
+        return false;
+    }
+    checks->active[checks->count++] = (struct path_check){.due_ns = detector->now_ns,
+                                                          .slot = (uint16_t)slot,
+                                                          .cause = (uint8_t)cause,
+                                                          .budget = (uint8_t)budget};
     return true;
 }
 
-bool path_checks_end(struct detector *detector, uint32_t slot) {
+bool path_checks_end(struct detector *detector, uint32_t slot, bool is_answered) {
     struct path_checks *checks = &detector->paths.checks;
     struct path_check *check = path_checks_find(checks, slot);
     if (check == NULL) {
@@ -95,6 +103,10 @@ bool path_checks_end(struct detector *detector, uint32_t slot) {
     if (check->cause == CHECK_FOR_HINT && check->pings <= 1) {
         checks->hints_ns = time_later(checks->hints_ns, detector->now_ns) +
                            detector->settings.period_ns / WRONG_HINTS_PER_PERIOD;
+    }
+    if (check->cause != CHECK_FOR_CONNECTION) {
+        path_budget_refund(detector, check->budget,
+                           is_answered && check->pings > 0 ? check->pings - 1U : 0);
     }
     *check = checks->active[--checks->count];
     return true;
@@ -112,7 +124,8 @@ static uint64_t timeout_of(const struct detector *detector, const struct peer *p
     const struct rtt *rtt = measured.smoothed != 0 ? &measured : &detector->rtt_of_all;
     const uint64_t usual_ns =
         rtt_timeout_ns(rtt, settings->timeout_min_ns, settings->timeout_max_ns);
-    return time_later(usual_ns, rtt_smoothed_us(rtt) * NS_PER_US * 5 / 4);
+    return time_later(time_later(usual_ns, congestion_timeout_ns(detector, peer)),
+                      rtt_smoothed_us(rtt) * NS_PER_US * 5 / 4);
 }
 
 static void await_reply(const struct detector *detector, struct path_check *check) {
@@ -147,6 +160,10 @@ static bool may_continue(struct detector *detector, struct path_check *check) {
         return ping_by_stream(detector, check->slot, CONNECTION_STREAMS_MAX);
     }
     if (check->pings < PINGS_BEFORE_STREAM || check->has_tried_stream) {
+        return true;
+    }
+    /* The answers that reveal congestion are datagrams, so those are not blocked. */
+    if (path_budget_is_congested(detector, peers_at(&detector->peers, check->slot))) {
         return true;
     }
     check->has_tried_stream = path_ping_by_stream(detector, check->slot);

@@ -57,7 +57,7 @@ static void check_acked(struct detector *detector, struct path_check *check, boo
         check->has_datagram_ack = true;
         return;
     }
-    (void)path_checks_end(detector, slot);
+    (void)path_checks_end(detector, slot, true);
     if (!is_by_stream) {
         path_connections_follow_up(detector, slot);
     }
@@ -72,7 +72,11 @@ bool paths_acked(struct detector *detector, uint32_t slot, bool is_by_stream) {
     const unsigned flags = flags_of(detector, slot);
     if (flags != 0 && (is_by_stream || (flags & PATH_FILTERED) == 0)) {
         set_flags(detector, slot, 0);
-        path_retries_recovered(&detector->paths.retries, is_by_stream);
+        const struct peers *peers = &detector->peers;
+        const uint32_t budget =
+            path_budget_index(detector, peers_known(peers, peers_at(peers, slot)));
+        path_budget_refund(detector, budget, 0);
+        path_retries_recovered(detector, budget, is_by_stream);
         if (!is_by_stream && (flags & (PATH_BROKEN | PATH_WAS_BROKEN)) != 0) {
             path_connections_doubt(&detector->paths.connections, slot);
         }
@@ -115,11 +119,12 @@ static bool has_broken_path(const struct paths *paths) {
     return false;
 }
 
-static void forget(struct detector *detector, uint32_t slot) {
+static void forget(struct detector *detector, uint32_t slot, const struct detector_peer *before) {
     const unsigned flags = flags_of(detector, slot);
-    (void)path_checks_end(detector, slot);
+    (void)path_checks_end(detector, slot, false);
     if (flags != 0) {
         set_flags(detector, slot, 0);
+        path_budget_refund(detector, path_budget_index(detector, before), 0);
     }
     /* A restart is unlikely to have repaired the network, and a new member may be next to the
      * unreachable ones. */
@@ -148,8 +153,17 @@ void paths_peer_changed(struct detector *detector, uint32_t slot,
     struct paths *paths = &detector->paths;
     const struct peer *peer = peers_at(&detector->peers, slot);
     const struct detector_peer *known = peer != NULL ? peers_known(&detector->peers, peer) : NULL;
-    paths->tracked_count += known != NULL && path_is_tracked(known);
-    paths->tracked_count -= path_is_tracked(before);
+    if (known != NULL) {
+        (void)repeat_budgets_index(&paths->budgets, known->zone);
+    }
+    if (known != NULL && path_is_tracked(known)) {
+        paths->tracked_count++;
+        paths->zones[path_budget_index(detector, known)].tracked_count++;
+    }
+    if (path_is_tracked(before)) {
+        paths->tracked_count--;
+        paths->zones[path_budget_index(detector, before)].tracked_count--;
+    }
     if (paths->unreachable.count == 0 && paths->checks.count == 0) {
         return;
     }
@@ -157,10 +171,10 @@ void paths_peer_changed(struct detector *detector, uint32_t slot,
     if (known == NULL || known->is_path_tracked != before->is_path_tracked ||
         known->name_hash != before->name_hash || known->generation != before->generation ||
         !peers_is_at(&detector->peers, peer, &before->address)) {
-        forget(detector, slot);
+        forget(detector, slot, before);
     } else if (!peers_is_probed(known->status)) {
         /* It remains unreachable, in case a refutation arrives through other members. */
-        (void)path_checks_end(detector, slot);
+        (void)path_checks_end(detector, slot, false);
         const unsigned evidence = flags & (PATH_BROKEN | PATH_REFUTED);
         if (evidence != 0) {
             set_flags(detector, slot,

@@ -1,18 +1,15 @@
 /* membership/detector/path_retries.c - pings unreachable peers until they answer. See paths.h.
  *
- * They are pinged in turn, at a rate that does not grow with their number. Paths tend to recover
- * together, so each recovery earns a few additional pings. */
+ * The peers of each zone are pinged in turn, as fast as its budget allows. That rate does not grow
+ * with their number, but with each recovery, since paths tend to recover together. */
 #include "membership/detector/detector_internal.h"
 
 #include "base/clock.h"
-#include "base/min_max.h"
 #include "henge/members.h"
 
 enum {
-    RETRIES_PER_PERIOD = 10,
     ROUNDS_PER_PERIOD = 2,
-    CREDIT_PER_RECOVERY = 4,
-    CREDIT_MAX = 4 * PATH_BATCH,
+    STREAM_PINGS = 4, /* what a connection costs */
     PROBER_CANDIDATES = 8
 };
 
@@ -26,10 +23,11 @@ void path_retries_wake(struct detector *detector) {
     }
 }
 
-void path_retries_recovered(struct path_retries *retries, bool is_by_stream) {
-    retries->credit = min_of(retries->credit + CREDIT_PER_RECOVERY, (uint32_t)CREDIT_MAX);
+void path_retries_recovered(struct detector *detector, uint32_t budget, bool is_by_stream) {
+    repeat_budget_answered(&detector->paths.budgets.of[budget], detector->settings.period_ns,
+                           detector->now_ns);
     if (is_by_stream) {
-        retries->stream_due_ns = 0;
+        detector->paths.retries.stream_due_ns = 0;
     }
 }
 
@@ -93,7 +91,8 @@ static void retry_by_stream(struct detector *detector) {
     if (entry == NULL) {
         return;
     }
-    if (known_at(detector, entry->slot)->status == HENGE_ALIVE) {
+    if (known_at(detector, entry->slot)->status == HENGE_ALIVE &&
+        path_budget_allows(detector, peers_at(&detector->peers, entry->slot), STREAM_PINGS)) {
         if (!path_ping_by_stream(detector, entry->slot)) {
             return;
         }
@@ -105,31 +104,50 @@ static void retry_by_stream(struct detector *detector) {
     retries->stream_slot = entry->slot + 1U;
 }
 
+/* Returns the next peer to retry among those that share this budget, or NULL. */
+static const struct flagged_slot *next_in_zone(struct detector *detector, uint32_t index,
+                                               uint32_t slot) {
+    const struct flagged_slot *entry = next_from(detector, slot);
+    while (entry != NULL && path_budget_index(detector, known_at(detector, entry->slot)) != index) {
+        entry = next_from(detector, entry->slot + 1U);
+    }
+    return entry;
+}
+
+/* Continues the zone's round as far as its budget allows. */
+static void retry_zone(struct detector *detector, uint32_t index) {
+    struct path_zone *zone = &detector->paths.zones[index];
+    struct repeat_budget *budget = &detector->paths.budgets.of[index];
+    const uint64_t now_ns = detector->now_ns, period_ns = detector->settings.period_ns;
+    while (repeat_budget_due_ns(budget, period_ns) <= now_ns) {
+        const struct flagged_slot *entry = next_in_zone(detector, index, zone->retry_slot);
+        if (entry == NULL && zone->next_round_ns <= now_ns) {
+            zone->next_round_ns = now_ns + period_ns / ROUNDS_PER_PERIOD;
+            entry = next_in_zone(detector, index, 0);
+        }
+        if (entry == NULL) {
+            zone->retry_slot = PEER_SLOTS_MAX;
+            return;
+        }
+        zone->retry_slot = entry->slot + 1U;
+        repeat_budget_asked(budget, period_ns, now_ns);
+        retry(detector, *entry);
+    }
+}
+
 void path_retries_step(struct detector *detector) {
     struct path_retries *retries = &detector->paths.retries;
-    const uint64_t now_ns = detector->now_ns, period_ns = detector->settings.period_ns;
+    const uint64_t now_ns = detector->now_ns;
     if (!retries->is_active || retries->due_ns > now_ns) {
         return;
     }
     if (time_later(retries->stream_due_ns, path_pacing_overloaded_until(detector)) <= now_ns) {
         retry_by_stream(detector);
     }
-    if (retries->slot == 0) {
-        retries->next_round_ns = now_ns + period_ns / ROUNDS_PER_PERIOD;
+    for (uint32_t index = 0; index < detector->paths.budgets.count; index++) {
+        retry_zone(detector, index);
     }
-    const uint32_t extra = min_of(retries->credit, PATH_BATCH - 1U);
-    retries->credit -= extra;
-    retries->due_ns = path_pacing_after(
-        detector, period_ns / (extra > 0 ? PATH_TICKS_PER_PERIOD : RETRIES_PER_PERIOD));
-    const struct flagged_slot *entry = next_from(detector, retries->slot);
-    for (uint32_t i = 0; i <= extra && entry != NULL; i++) {
-        retry(detector, *entry);
-        retries->slot = entry->slot + 1U;
-        entry = next_from(detector, retries->slot);
-    }
-    if (entry == NULL) {
-        retries->slot = 0;
-        retries->is_active = next_from(detector, 0) != NULL;
-        retries->due_ns = time_later(retries->due_ns, retries->next_round_ns);
-    }
+    retries->is_active = next_from(detector, 0) != NULL;
+    retries->due_ns =
+        path_pacing_after(detector, detector->settings.period_ns / PATH_TICKS_PER_PERIOD);
 }

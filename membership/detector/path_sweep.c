@@ -20,6 +20,7 @@ enum {
     /* If a tenth of the paths are broken, one such series in 800 includes none of them. */
     SWEEP_CREDIT = 64,
     SWEEP_CHECKS_MAX = 32, /* leaves the other checks to hints and probes */
+    SWEEP_BATCH = 10,
     SLOW_START_TICKS = 2,
     SWEEP_GAP_PERIODS = 5
 };
@@ -118,17 +119,19 @@ static void spot_check(struct detector *detector) {
 static void begin_batch(struct detector *detector) {
     struct paths *paths = &detector->paths;
     struct path_sweep *sweep = &paths->sweep;
-    const uint32_t batch = min_of(max_of(sweep->found, 1U), (uint32_t)PATH_BATCH);
+    const uint32_t batch = min_of(max_of(sweep->found, 1U), (uint32_t)SWEEP_BATCH);
     const uint32_t ticks = sweep->found > 0 ? 1 : SLOW_START_TICKS;
     sweep->due_ns =
         path_pacing_after(detector, ticks * detector->settings.period_ns / PATH_TICKS_PER_PERIOD);
     uint32_t started = 0;
     while (is_running(sweep) && started < batch && paths->checks.count < SWEEP_CHECKS_MAX) {
-        sweep->remaining--;
         if (path_checks_begin(detector, advance(sweep), CHECK_FOR_SWEEP)) {
             sweep->credit--;
             started++;
+        } else if (path_needs_check(detector, sweep->slot)) {
+            return; /* the budget is exhausted, so this visit does not count */
         }
+        sweep->remaining--;
     }
 }
 

@@ -20,6 +20,7 @@
  *     path_connections.c  decides when an ACK in a datagram is not enough
  *     path_sweep.c        looks for more unreachable peers
  *     path_retries.c      pings them until they answer
+ *     path_budget.c       limits the checks of a zone that loses pings (rules/repeat_budget.h)
  *     path_pacing.c       slows all of this down on a busy node
  *
  * While all pings are answered, this sends nothing and has no timer. Detector thread only. */
@@ -29,12 +30,14 @@
 #include "base/clock.h"
 #include "base/min_max.h"
 #include "membership/detector/slot_flags.h"
+#include "membership/rules/repeat_budget.h"
 
 struct detector;
 struct detector_peer;
+struct peer;
 
 /* Sweeps and retries each start at most one batch of pings per tick. */
-enum { PATH_TICKS_PER_PERIOD = 20, PATH_BATCH = 10 };
+enum { PATH_TICKS_PER_PERIOD = 20 };
 enum { PATH_CHECKS_MAX = 48 }; /* at a time */
 /* If 10% of all packets are lost, one check in 20,000 fails by chance. */
 enum { CHECK_PINGS = 6 };
@@ -55,6 +58,7 @@ struct path_check {
     uint16_t slot;
     uint8_t cause; /* enum path_check_cause */
     uint8_t pings;
+    uint8_t budget; /* the index of the one that has paid for it */
     bool has_tried_stream;
     bool has_datagram_ack; /* since the last ping of a connection check */
     bool is_reached_by_others;
@@ -89,10 +93,23 @@ struct path_sweep {
 
 struct path_retries {
     bool is_active;
-    uint32_t slot;        /* where the current round continues */
-    uint32_t stream_slot; /* the same for the slower round over streams */
-    uint32_t credit;      /* pings beyond the steady rate, earned by recoveries */
-    uint64_t due_ns, next_round_ns, stream_due_ns, inquiry_due_ns;
+    uint32_t stream_slot; /* where the round over streams continues */
+    uint64_t due_ns, stream_due_ns, inquiry_due_ns;
+};
+
+/* Round-trip times to a zone: see congestion.c. */
+struct zone_delay {
+    uint32_t usual_us, standing_us;
+    uint32_t late_us, late_slot; /* of the last answer; late_us is 0 if that was on time */
+};
+
+/* The peers that share a budget. */
+struct path_zone {
+    struct zone_delay delay;
+    uint32_t tracked_count;
+    uint32_t retry_slot; /* where the current round of retries continues */
+    uint64_t next_round_ns;
+    uint64_t doubted_ns; /* when one of them last needed a check */
 };
 
 /* Start with all zero. */
@@ -102,6 +119,8 @@ struct paths {
     struct path_connections connections;
     struct path_sweep sweep;
     struct path_retries retries;
+    struct repeat_budgets budgets;
+    struct path_zone zones[BUDGET_ZONES]; /* by the index of their budget */
     uint64_t lag_faded_ns;
     uint32_t strain_us;     /* the longest delay that was reported since the last step */
     uint32_t tracked_count; /* of the peers that are probed */
@@ -131,13 +150,15 @@ void paths_peer_changed(struct detector *detector, uint32_t slot,
 /* path_checks.c */
 /* Returns whether the peer is probed, and its path is tracked. */
 bool path_is_tracked(const struct detector_peer *known);
+/* Returns whether the peer is tracked, and neither unreachable nor being checked. */
+bool path_needs_check(const struct detector *detector, uint32_t slot);
 /* Returns false if the peer needs no check, or a limit is reached. */
 bool path_checks_begin(struct detector *detector, uint32_t slot, enum path_check_cause cause);
 struct path_check *path_checks_find(const struct path_checks *checks, uint32_t slot);
 /* A probe has pinged this peer, which saves its check from doing so. */
 void path_checks_pinged(struct detector *detector, uint32_t slot, bool is_by_stream);
 /* Ends the peer's check without a failure. Returns false if it has none. */
-bool path_checks_end(struct detector *detector, uint32_t slot);
+bool path_checks_end(struct detector *detector, uint32_t slot, bool is_answered);
 /* No check sends a ping or fails before this time. */
 void path_checks_postpone(struct path_checks *checks, uint64_t until_ns);
 void path_checks_step(struct detector *detector);
@@ -172,8 +193,18 @@ uint64_t path_sweep_deadline(const struct detector *detector);
 /* path_retries.c */
 /* There may be a live, unreachable peer. */
 void path_retries_wake(struct detector *detector);
-void path_retries_recovered(struct path_retries *retries, bool is_by_stream);
+void path_retries_recovered(struct detector *detector, uint32_t budget, bool is_by_stream);
 void path_retries_step(struct detector *detector);
+
+/* path_budget.c */
+uint32_t path_budget_index(const struct detector *detector, const struct detector_peer *known);
+/* Pays for a check. Returns false if the budget is exhausted. */
+bool path_budget_draw(struct detector *detector, uint32_t index);
+/* Refunds a check, except for the pings that were lost on a working path. */
+void path_budget_refund(struct detector *detector, uint32_t index, uint32_t lost_pings);
+bool path_budget_is_congested(const struct detector *detector, const struct peer *peer);
+/* Pays for this many other pings, if the peer's zone is congested. */
+bool path_budget_allows(struct detector *detector, const struct peer *peer, uint32_t pings);
 
 /* path_pacing.c */
 /* A packet or a timer has had to wait this long. */

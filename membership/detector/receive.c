@@ -224,6 +224,7 @@ static void receive_ack(struct detector *detector, struct incoming *incoming) {
     }
     if (is_own && incoming->peer != NULL) {
         datagram_path_acked(detector, incoming);
+        congestion_acked(detector, incoming);
     }
 }
 

@@ -16,7 +16,8 @@ enum {
     STEADY_DIVISOR = 8, /* an RTT is steady if its deviation is below 1/8 of its mean */
     /* The length of the indirect stage, in direct timeouts. Indirect probers send their NACKs after
      * 4/5 of it, which leaves the last fifth for delivery. */
-    INDIRECT_TIMEOUTS = 5
+    INDIRECT_TIMEOUTS = 5,
+    PROBE_PINGS = 12 /* about what a failed probe costs, with its indirect probes and its stream */
 };
 
 /* The probe period, scaled by local health. */
@@ -93,6 +94,7 @@ uint64_t schedule_direct_timeout(const struct detector *detector, const struct p
         settings->profile->has_rtt_timeouts
             ? rtt_timeout_ns(&rtt, settings->timeout_min_ns, settings->timeout_max_ns)
             : settings->timeout_max_ns;
+    timeout_ns = time_later(timeout_ns, congestion_timeout_ns(detector, peer));
     uint64_t half_ns = probe_period(detector) / 2;
     timeout_ns = local_health_scale(&detector->health, timeout_ns) + schedule_backlogs(detector);
     return timeout_ns < half_ns ? timeout_ns : half_ns;
@@ -108,6 +110,10 @@ static uint64_t probe_length(const struct detector *detector, const struct peer 
     }
     uint64_t timeout_ns = schedule_direct_timeout(detector, peer);
     uint64_t length_ns = (1 + INDIRECT_TIMEOUTS) * timeout_ns;
+    /* Congestion loses many pings, so the probe needs all of its retries. */
+    if (congestion_timeout_ns(detector, peer) != 0) {
+        return length_ns;
+    }
     /* The indirect stage must leave time for a reply, even from a distant peer. */
     uint64_t longest_ns = 2 * timeout_ns > period_ns ? 2 * timeout_ns : period_ns;
     return length_ns < longest_ns ? length_ns : longest_ns;
@@ -336,7 +342,10 @@ static void begin_verification(struct detector *detector, struct probe *probe) {
     const struct peer *peer = peers_at(&detector->peers, probe->target.slot);
     const bool is_refuted = peers_known(&detector->peers, peer)->version > probe->target.version;
     const bool is_healthy = !local_health_is_poor(&detector->health);
-    if (((is_healthy && probe->reports_failure) || probe->is_hinted) && !is_refuted) {
+    const bool is_probe = (is_healthy && probe->reports_failure) || probe->is_hinted;
+    const bool is_sent =
+        !is_refuted && path_budget_allows(detector, peer, is_probe ? PROBE_PINGS : 1);
+    if (is_probe && is_sent) {
         probe->reports_failure = is_healthy;
         probing_begin(detector, probe, probe->target, verification_length(detector, peer));
         return;
@@ -344,7 +353,7 @@ static void begin_verification(struct detector *detector, struct probe *probe) {
     detector->counters.verifications_dropped += probe->reports_failure;
     probe->stage = PROBE_IDLE;
     /* A single ping may still show that the suspect is alive, but a timeout is not reported. */
-    if (!is_refuted) {
+    if (is_sent) {
         (void)send_ping(detector, peer, send_next_sequence(detector), NULL);
     }
 }

@@ -3,14 +3,18 @@
 #include "base/mutant.h"
 #include "membership/state/owner_list.h"
 
+/* Between quorum checks while a link is congested. A node still finds out within 15 periods that it
+ * is in a minority. */
+enum { CONGESTED_PERIODS = 10 };
+
 void own_side_init(struct own_side *side) {
     const struct standing alone = {.has_majority = true, .lost_ns = TIME_NEVER};
     *side = (struct own_side){.cluster = alone, .role = alone, .history.current = SIDE_MAJORITY};
 }
 
 void own_side_deinit(struct own_side *side, const struct node_state *state) {
-    quorum_check_deinit(&side->cluster.quorum_check, state);
-    quorum_check_deinit(&side->role.quorum_check, state);
+    quorum_check_discard(&side->cluster.quorum_check, state);
+    quorum_check_discard(&side->role.quorum_check, state);
 }
 
 /* A replaced owner may still be in the ring, but only a majority can remove it from there. */
@@ -114,16 +118,17 @@ void own_side_paused(struct own_side *side, const struct node_state *state) {
 
 /* Quorum checks. */
 
-void own_side_answered(struct own_side *side, const struct identity_answer *answer) {
-    quorum_check_answered(&side->cluster.quorum_check, answer);
-    quorum_check_answered(&side->role.quorum_check, answer);
+void own_side_answered(struct own_side *side, struct node_state *state,
+                       const struct identity_answer *answer) {
+    quorum_check_answered(&side->cluster.quorum_check, state, answer);
+    quorum_check_answered(&side->role.quorum_check, state, answer);
 }
 
 void own_side_prove(struct own_side *side, struct node_state *state, uint64_t since_ns) {
     struct quorum_check *check = &side->cluster.quorum_check;
     if (check->open == NULL && (check->result == NULL || check->result->started_ns < since_ns) &&
         !state->is_udp_blocked) {
-        quorum_check_start(check, state, owner_list_electorate(state->owners), false);
+        quorum_check_start(check, state, owner_list_electorate(state->owners), QUORUM_CHECK_WHOLE);
     }
 }
 
@@ -131,22 +136,33 @@ uint64_t own_side_proven_ns(const struct own_side *side, const struct node_state
     const struct quorum_check *check = &side->cluster.quorum_check;
     const struct sample *sample = check->open != NULL ? check->open : check->result;
     const enum group group = owner_list_electorate(state->owners);
-    return sample != NULL && is_majority(sample_count_of(sample, state, group).answered,
-                                         head_count_total(state->owners->groups[group]))
+    return sample != NULL && !check->is_delayed &&
+                   is_majority(sample_count_of(sample, state, group).answered,
+                               head_count_total(state->owners->groups[group]))
                ? sample->started_ns
                : TIME_NEVER;
 }
 
-/* A result is valid for one period, and no other quorum check starts during that time. */
+static bool is_running(const struct quorum_check *check) {
+    return check->open != NULL && !check->is_delayed;
+}
+
+/* A result is valid for one period, and no other quorum check starts during that time. A delayed
+ * check may take minutes, so it is reconsidered as often. */
 static uint64_t renewal_deadline(const struct own_side *side, const struct node_state *state) {
     const struct quorum_check *check = &side->cluster.quorum_check;
-    if (check->open != NULL || side->role.quorum_check.open != NULL) {
+    if (is_running(check) || is_running(&side->role.quorum_check)) {
         return TIME_NEVER;
     }
+    const uint64_t period_ns = state->settings.probe_period_ns;
+    /* While a link is congested, one more failed probe is no new evidence. */
+    const uint64_t earliest_ns = time_earlier(repeat_budgets_congested_until_ns(&state->budgets),
+                                              side->started_ns + CONGESTED_PERIODS * period_ns);
     if (check->result != NULL) {
-        return check->due_ns + node_state_scaled_ns(state, state->settings.probe_period_ns);
+        const uint64_t ended_ns = check->is_delayed ? side->renewed_ns : check->due_ns;
+        return time_later(earliest_ns, ended_ns + node_state_scaled_ns(state, period_ns));
     }
-    return side->wants_quorum_check ? 0 : TIME_NEVER;
+    return side->wants_quorum_check ? earliest_ns : TIME_NEVER;
 }
 
 /* True while a node without a majority has members that are ALIVE in its table but do not answer.
@@ -155,6 +171,17 @@ static bool contradicts_table(const struct quorum_check *check, const struct nod
                               enum group group) {
     return side_in(state, group, check->result) != SIDE_MAJORITY &&
            sample_count_of(check->result, state, group).silent > 0;
+}
+
+static void start_check(struct standing *standing, struct node_state *state, enum group group,
+                        enum quorum_check_kind kind) {
+    /* A node that still claims a majority cannot wait for the budget. */
+    if (kind == QUORUM_CHECK_REPEAT && standing->has_majority) {
+        kind = QUORUM_CHECK_WHOLE;
+    }
+    if (kind != QUORUM_CHECK_REPEAT || !standing->quorum_check.is_delayed) {
+        quorum_check_start(&standing->quorum_check, state, group, kind);
+    }
 }
 
 static void renew_quorum_checks(struct own_side *side, struct node_state *state) {
@@ -171,15 +198,21 @@ static void renew_quorum_checks(struct own_side *side, struct node_state *state)
     /* A few lucky answers must not overturn the result of a whole sample. */
     const bool may_screen = !is_still_needed && !side->presumes_minority &&
                             (side->unverified_ns == 0 || side->history.current != SIDE_MAJORITY);
+    const bool is_repeat = is_still_needed && !side->presumes_minority;
+    const enum quorum_check_kind kind = may_screen  ? QUORUM_CHECK_SCREENED
+                                        : is_repeat ? QUORUM_CHECK_REPEAT
+                                                    : QUORUM_CHECK_WHOLE;
     side->wants_quorum_check = false;
+    side->renewed_ns = state->now_ns;
+    side->started_ns = starts ? state->now_ns : side->started_ns;
     if (starts) {
-        quorum_check_start(&side->cluster.quorum_check, state, electorate, may_screen);
+        start_check(&side->cluster, state, electorate, kind);
     } else {
         quorum_check_discard(&side->cluster.quorum_check, state);
     }
     /* A sample of the whole cluster may contain no member of a small role. */
     if (starts && list->groups[GROUP_ROLE].alive < list->groups[electorate].alive) {
-        quorum_check_start(&side->role.quorum_check, state, GROUP_ROLE, may_screen);
+        start_check(&side->role, state, GROUP_ROLE, kind);
     } else {
         quorum_check_discard(&side->role.quorum_check, state);
     }

@@ -22,6 +22,8 @@ struct standing {
 struct own_side {
     struct standing cluster, role;
     struct side_history history; /* in the whole cluster */
+    uint64_t renewed_ns;         /* when the quorum checks were last started or discarded */
+    uint64_t started_ns;         /* when they were last started */
     uint64_t unverified_ns;      /* when it last lacked a majority; 0 once its return is verified */
     bool wants_quorum_check;
     bool presumes_minority; /* until that check has ended */
@@ -37,7 +39,8 @@ void own_side_healed(struct own_side *side, const struct node_state *state);
 void own_side_paused(struct own_side *side, const struct node_state *state);
 /* Call this when a starting node may be in a minority. Its table may not show that yet. */
 void own_side_presume_minority(struct own_side *side);
-void own_side_answered(struct own_side *side, const struct identity_answer *answer);
+void own_side_answered(struct own_side *side, struct node_state *state,
+                       const struct identity_answer *answer);
 
 /* The side in the electorate alone, which is what confirms the list of owners. */
 enum side own_side_among_voters(const struct own_side *side, const struct node_state *state);

@@ -128,7 +128,7 @@ void owners_receive(struct owners *owners, struct incoming_message *incoming) {
 }
 
 void owners_answered(struct owners *owners, const struct identity_answer *answer) {
-    own_side_answered(&owners->side, answer);
+    own_side_answered(&owners->side, owners->state, answer);
 }
 
 void owners_compared(struct owners *owners, uint32_t slot, const struct compared *compared) {

@@ -10,12 +10,9 @@ static void release(struct sample **sample, const struct node_state *state) {
 }
 
 void quorum_check_discard(struct quorum_check *check, const struct node_state *state) {
-    release(&check->result, state);
-}
-
-void quorum_check_deinit(struct quorum_check *check, const struct node_state *state) {
     release(&check->open, state);
     release(&check->result, state);
+    *check = (struct quorum_check){0};
 }
 
 static bool is_eligible(const struct node_state *state, enum group group, uint32_t slot) {
@@ -24,13 +21,15 @@ static bool is_eligible(const struct node_state *state, enum group group, uint32
 }
 
 void quorum_check_start(struct quorum_check *check, struct node_state *state, enum group group,
-                        bool may_screen) {
-    ASSERT(check->open == NULL);
+                        enum quorum_check_kind kind) {
+    release(&check->open, state);
     struct sample *sample =
         memory_alloc_zeroed(state->memory, sizeof(*sample), HENGE_MEMORY_MEMBER);
-    check->open = sample;
-    check->due_ns = state->now_ns;
-    check->tries = 0;
+    *check = (struct quorum_check){.open = sample,
+                                   .result = check->result,
+                                   .due_ns = state->now_ns,
+                                   .group = group,
+                                   .is_repeat = kind == QUORUM_CHECK_REPEAT};
     if (sample == NULL) {
         return;
     }
@@ -51,16 +50,24 @@ void quorum_check_start(struct quorum_check *check, struct node_state *state, en
                                                       .slot = slot};
         }
     }
-    check->is_screening = may_screen && sample->count > SCREENING_SAMPLE;
+    check->is_screening = kind == QUORUM_CHECK_SCREENED && sample->count > SCREENING_SAMPLE;
 }
 
-void quorum_check_answered(struct quorum_check *check, const struct identity_answer *answer) {
+void quorum_check_answered(struct quorum_check *check, struct node_state *state,
+                           const struct identity_answer *answer) {
     struct sample *sample = check->open;
     if (sample == NULL || answer->reply.nonce != sample->started_ns) {
         return;
     }
     for (uint32_t i = 0; i < sample->count; i++) {
-        sample->members[i].has_answered |= sample->members[i].name_hash == answer->update.name_hash;
+        struct sampled *sampled = &sample->members[i];
+        if (sampled->name_hash == answer->update.name_hash && !sampled->has_answered) {
+            sampled->has_answered = true;
+            if (member_at(state, sampled->slot)->record != NULL) {
+                repeat_budget_answered(node_state_budget(state, sampled->slot),
+                                       state->settings.probe_period_ns, state->now_ns);
+            }
+        }
     }
 }
 
@@ -90,35 +97,65 @@ static uint32_t awaited_count(const struct quorum_check *check, const struct nod
 }
 
 /* Returns false if the outbox is full. */
-static bool ask(const struct quorum_check *check, const struct node_state *state,
-                const struct wire_claim *claim) {
-    const struct sample *sample = check->open;
-    for (uint32_t i = 0; i < asked_count(check); i++) {
-        const struct sampled *sampled = &sample->members[i];
-        if (!is_awaited(state, sampled)) {
-            continue;
-        }
-        struct bytes_writer writer = message_begin(state, MESSAGE_IDENTITY_QUERY);
-        if (writer.start == NULL) {
-            return false;
-        }
-        const struct wire_identity_query query = {sample->started_ns, sampled->name_hash, *claim};
-        wire_identity_query_put(&writer, &query);
-        (void)message_commit(state, &writer, &member_at(state, sampled->slot)->record->address,
-                             sampled->generation);
+static bool ask(const struct sample *sample, const struct sampled *sampled,
+                const struct node_state *state, const struct wire_claim *claim) {
+    struct bytes_writer writer = message_begin(state, MESSAGE_IDENTITY_QUERY);
+    if (writer.start == NULL) {
+        return false;
     }
+    const struct wire_identity_query query = {sample->started_ns, sampled->name_hash, *claim};
+    wire_identity_query_put(&writer, &query);
+    (void)message_commit(state, &writer, &member_at(state, sampled->slot)->record->address,
+                         sampled->generation);
     return true;
 }
 
-/* The table accounts for the members that are no longer ALIVE, and will for their return. */
+/* Asks the awaited members that have not had the current try, and counts it once all have. Returns
+ * false if a budget has held one back. */
+static bool continue_try(struct quorum_check *check, struct node_state *state,
+                         const struct wire_claim *claim, bool is_limited) {
+    const uint64_t period_ns = state->settings.probe_period_ns;
+    struct sample *sample = check->open;
+    bool is_complete = true;
+    for (uint32_t i = 0; i < asked_count(check); i++) {
+        struct sampled *sampled = &sample->members[i];
+        if (sampled->is_asked || !is_awaited(state, sampled)) {
+            continue;
+        }
+        struct repeat_budget *budget = node_state_budget(state, sampled->slot);
+        if (is_limited && repeat_budget_due_ns(budget, period_ns) > state->now_ns) {
+            is_complete = false;
+            continue;
+        }
+        if (!ask(sample, sampled, state, claim)) {
+            return true;
+        }
+        sampled->is_asked = true;
+        repeat_budget_asked(budget, period_ns, state->now_ns);
+    }
+    for (uint32_t i = 0; is_complete && i < sample->count; i++) {
+        sample->members[i].is_asked = false;
+    }
+    check->tries += is_complete;
+    return is_complete;
+}
+
+static bool shows_majority(const struct quorum_check *check, const struct node_state *state) {
+    return side_of(state->owners->groups[check->group],
+                   sample_count_of(check->open, state, check->group)) == SIDE_MAJORITY;
+}
+
+/* The table accounts for the members that are no longer ALIVE, and will for their return. A
+ * member is silent only if it has missed all tries. */
 static void finish(struct quorum_check *check, const struct node_state *state) {
     struct sample *sample = check->open;
     for (uint32_t i = sample->count; i-- > 0;) {
-        if (status_of(state, &sample->members[i]) != HENGE_ALIVE) {
+        if (status_of(state, &sample->members[i]) != HENGE_ALIVE ||
+            (!sample->members[i].has_answered && check->tries < QUORUM_CHECK_TRIES)) {
             sample->members[i] = sample->members[--sample->count];
         }
     }
-    quorum_check_discard(check, state);
+    release(&check->result, state);
     *check = (struct quorum_check){.result = sample, .due_ns = state->now_ns};
 }
 
@@ -131,6 +168,10 @@ void quorum_check_step(struct quorum_check *check, struct node_state *state,
     if (check->tries > 0 && check->due_ns > watermark_ns) {
         return;
     }
+    if (check->is_delayed && shows_majority(check, state)) {
+        quorum_check_start(check, state, check->group, QUORUM_CHECK_WHOLE);
+        return;
+    }
     if (check->is_screening && awaited_count(check, state) <= 1) {
         check->is_screening = false;
         check->open->count = 0;
@@ -140,9 +181,17 @@ void quorum_check_step(struct quorum_check *check, struct node_state *state,
     }
     if (check->tries == QUORUM_CHECK_TRIES || awaited_count(check, state) == 0) {
         finish(check, state);
+        return;
+    }
+    const bool is_decided = shows_majority(check, state);
+    check->due_ns = state->now_ns + node_state_scaled_ns(state, suspicion_answer_ns(state));
+    if (continue_try(check, state, claim, is_decided || check->is_repeat)) {
+        return;
+    }
+    if (is_decided) {
+        finish(check, state);
     } else {
-        check->tries += ask(check, state, claim);
-        check->due_ns = state->now_ns + node_state_scaled_ns(state, suspicion_answer_ns(state));
+        check->is_delayed = true;
     }
 }
 

@@ -8,6 +8,15 @@
  * A burst of answers can make an overloaded node miss its probes, which would start more checks. So
  * a large sample is screened first: if nearly all of its first few members answer, the check ends.
  *
+ * A node that may wrongly claim a majority has to find out quickly. In two other cases it can
+ * wait, so its questions are limited by the zones' budgets (repeat_budget.h):
+ *
+ * - The answers so far already show a majority. When the budget runs out, the check ends without
+ *   the members that have had too few tries.
+ * - The check is a *repeat*, by a node that has already given up its claim. It is *delayed* until
+ *   the budget allows each question. Answers that are collected over a long time prove nothing,
+ *   so if they add up to a majority, an ordinary check starts instead.
+ *
  * The question is an IDENTITY_QUERY, which every release answers. The result is local, and changes
  * no member's status. Gossip thread only. */
 #ifndef MEMBERSHIP_OWNERS_QUORUM_CHECK_H
@@ -30,6 +39,7 @@ struct sample {
     struct sampled {
         uint64_t name_hash, generation;
         uint32_t slot;
+        bool is_asked; /* in the current try */
         bool has_answered;
     } members[QUORUM_CHECK_SAMPLE];
 };
@@ -40,19 +50,24 @@ struct quorum_check {
     struct sample *result; /* the last one, until the caller discards it */
     uint64_t due_ns;       /* of the next try; afterwards, when the quorum check ended */
     uint32_t tries;
-    bool is_screening;
+    enum group group;
+    bool is_screening, is_repeat, is_delayed;
 };
 
-void quorum_check_deinit(struct quorum_check *check, const struct node_state *state);
-/* Draws a sample of the group's ALIVE members. Does nothing if out of memory. O(members). */
+enum quorum_check_kind { QUORUM_CHECK_SCREENED, QUORUM_CHECK_WHOLE, QUORUM_CHECK_REPEAT };
+
+/* Draws a sample of the group's ALIVE members, in place of any check in progress. Does nothing if
+ * out of memory. O(members). */
 void quorum_check_start(struct quorum_check *check, struct node_state *state, enum group group,
-                        bool may_screen);
-void quorum_check_answered(struct quorum_check *check, const struct identity_answer *answer);
+                        enum quorum_check_kind kind);
+void quorum_check_answered(struct quorum_check *check, struct node_state *state,
+                           const struct identity_answer *answer);
 /* Sends the queries that are due, and ends the quorum check once all have answered or timed out. */
 void quorum_check_step(struct quorum_check *check, struct node_state *state,
                        const struct wire_claim *claim, uint64_t watermark_ns);
 bool quorum_check_wants_watermark(const struct quorum_check *check, const struct node_state *state);
 uint64_t quorum_check_deadline(const struct quorum_check *check, const struct node_state *state);
+/* Drops the result, and any check in progress. */
 void quorum_check_discard(struct quorum_check *check, const struct node_state *state);
 
 /* Counts those sampled processes that are still ALIVE members of the group. NULL counts as

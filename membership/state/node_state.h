@@ -7,6 +7,7 @@
 
 #include "base/map.h"
 #include "base/random.h"
+#include "membership/rules/repeat_budget.h"
 #include "membership/rules/token_bucket.h"
 #include "membership/state/diagnosis.h"
 #include "membership/state/owner_list.h"
@@ -129,6 +130,7 @@ struct node_state {
     struct token_bucket replies;
     /* Rate limit for notices to members that are DEAD here but alive elsewhere. */
     struct token_bucket notices;
+    struct repeat_budgets budgets;
     struct cluster_merge last_merge;
     struct membership_counters counters;
 };
@@ -176,6 +178,18 @@ static inline bool node_state_is_owner(const struct node_state *state, uint32_t 
 /* Lengthens a wait that exists to save work, while the process is overloaded. */
 static inline uint64_t node_state_scaled_ns(const struct node_state *state, uint64_t wait_ns) {
     return state->is_overloaded ? OVERLOAD_FACTOR * wait_ns : wait_ns;
+}
+
+/* The budget of this member's zone. */
+static inline struct repeat_budget *node_state_budget(struct node_state *state, uint32_t slot) {
+    const uint32_t zone = member_at(state, slot)->record->zone_number;
+    return &state->budgets.of[repeat_budgets_index(&state->budgets, zone)];
+}
+
+/* Pays for a message that can wait if the member's zone is congested. Returns false if it must. */
+static inline bool node_state_may_repeat(struct node_state *state, uint32_t slot) {
+    return repeat_budget_allows(node_state_budget(state, slot), 1, state->settings.probe_period_ns,
+                                state->now_ns);
 }
 
 /* The wall clock, extrapolated from its last reading. */

@@ -27,6 +27,7 @@ struct packet {
     size_t bytes;
     uint32_t ids[MESSAGE_UPDATES_MAX];
     uint32_t count;
+    bool has_own; /* an update of GOSSIP_OWN, such as a refutation */
 };
 
 /* The transmission limit at the current cluster size (dissemination_bound.h). */
@@ -90,6 +91,7 @@ static void collect(struct gossip *gossip, struct node_state *state, struct pack
         wire_update_put(writer, &update);
         gossip->entries[id].round = gossip->round;
         packet->ids[packet->count++] = id;
+        packet->has_own |= gossip->entries[id].class == GOSSIP_OWN;
     }
 }
 
@@ -105,6 +107,7 @@ static void fill(struct gossip *gossip, struct node_state *state, struct packet 
     message_header_put(&writer, &header);
     bytes_put_u16(&writer, 0); /* the count, written below */
     packet->count = 0;
+    packet->has_own = false;
     size_t quota = has_class(gossip, stage, GOSSIP_PAYLOAD)
                        ? capacity - capacity * STATUS_SHARE / STATUS_OF
                        : 0;
@@ -124,6 +127,11 @@ static void fill(struct gossip *gossip, struct node_state *state, struct packet 
 
 static bool send_to(struct node_state *state, const struct packet *packet, uint32_t slot) {
     const struct member *member = member_at(state, slot);
+    /* One copy in a zone is enough, so most can be left out while its link is congested. */
+    if (!packet->has_own && member->record->zone_number != member_own(state)->record->zone_number &&
+        !node_state_may_repeat(state, slot)) {
+        return true;
+    }
     return message_copy(state, packet->message, packet->bytes, &member->record->address,
                         member_generation(member));
 }

@@ -140,6 +140,18 @@ void return_notices_contacted(struct return_notices *notices, struct node_state 
     }
 }
 
+static void transmit_within_budget(struct return_notice *notice, struct node_state *state,
+                                   const struct member *member) {
+    if (node_state_may_repeat(state, table_find(&state->table, notice->name_hash))) {
+        transmit(notice, state, &member->record->address);
+    } else {
+        /* Spread out, so that they do not all start when the congestion ends. */
+        const uint64_t period_ns = state->settings.probe_period_ns;
+        notice->due_ns = state->now_ns + period_ns +
+                         random_below(&state->random, period_ns << RETURN_NOTICE_DOUBLINGS);
+    }
+}
+
 void return_notices_step(struct return_notices *notices, struct node_state *state) {
     if (return_notices_deadline(notices) > state->now_ns) {
         return;
@@ -157,7 +169,7 @@ void return_notices_step(struct return_notices *notices, struct node_state *stat
         }
         const struct member *member = recipient(state, notice);
         if (member != NULL && node_state_is_active(state)) {
-            transmit(notice, state, &member->record->address);
+            transmit_within_budget(notice, state, member);
         }
         if (member == NULL ||
             (notice->tries == RETURN_NOTICE_TRIES &&

@@ -123,6 +123,9 @@ static void note_report(struct world_node *node, const struct detector_report *r
     case REPORT_PEER_STREAMED:
     case REPORT_UNEXPECTED_PING:
         break;
+    case REPORT_CONGESTED:
+        node->congestions++;
+        break;
     case REPORT_PATH:
         node->paths[slot] = report->number;
         break;

@@ -182,7 +182,7 @@ static uint64_t step(void) {
         const struct wire_identity_query *query = &unanswered[--unanswered_count];
         const struct identity_answer answer = {.reply.nonce = query->nonce,
                                                .update.name_hash = query->name_hash};
-        own_side_answered(&node->owners->side, &answer);
+        own_side_answered(&node->owners->side, self, &answer);
     }
     return time_earlier(time_earlier(answered_ns, owners_deadline(node->owners)),
                         return_notices_deadline(&node->return_notices));

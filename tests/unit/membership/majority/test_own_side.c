@@ -124,9 +124,9 @@ Test(own_side, only_a_whole_sample_can_end_a_minority) {
     run(0);
     cr_assert_eq(queries(), QUORUM_CHECK_SAMPLE);
     run(CHECK_MS);
-    clear_sent();
     run(SECOND);
-    cr_assert_eq(queries(), QUORUM_CHECK_SAMPLE);
+    const struct quorum_check *repeat = &node->owners->side.cluster.quorum_check;
+    cr_assert(repeat->open->count == QUORUM_CHECK_SAMPLE && !repeat->is_screening);
 }
 
 Test(own_side, a_check_ends_early_once_all_have_answered) {
@@ -144,11 +144,11 @@ Test(own_side, a_check_ends_early_once_all_have_answered) {
 Test(own_side, an_answer_to_an_earlier_check_is_ignored) {
     form(2);
     const struct identity_answer late = {.reply.nonce = 1, .update.name_hash = hash_of(1)};
-    own_side_answered(&node->owners->side, &late);
+    own_side_answered(&node->owners->side, self, &late);
     silence(1);
     fail_probe();
     run(0);
-    own_side_answered(&node->owners->side, &late);
+    own_side_answered(&node->owners->side, self, &late);
     run(CHECK_MS);
     cr_assert_eq(current_side(), SIDE_MINORITY);
 }
@@ -284,7 +284,7 @@ Test(own_side, a_check_from_before_the_loss_does_not_verify_a_majority) {
     form(21);
     for_each(1, 9, silence);
     fail_probe();
-    run(SCREENING_MS + CHECK_MS);
+    run(SCREENING_MS + CHECK_MS / 2);
     cr_assert_not_null(node->owners->side.cluster.quorum_check.result);
     for_each(1, 12, suspect);
     skip(100);
@@ -326,4 +326,64 @@ Test(own_side, a_failed_spot_check_starts_a_quorum_check) {
         run(8 * SECOND);
         cr_assert_eq(membership_has_majority(node), !rows[i].notices, "row %zu", i);
     }
+}
+
+static void lose_majority_of_21(void) {
+    form(21);
+    for_each(1, 20, silence);
+    fail_probe();
+    run(20 * SECOND);
+    cr_assert_not(membership_has_majority(node));
+    clear_sent();
+}
+
+Test(own_side, a_minority_repeats_its_check_within_the_budget_and_notices_the_heal) {
+    lose_majority_of_21();
+    run(60 * SECOND);
+    cr_assert(queries() >= 59 && queries() <= 61, "%u", queries());
+    for (uint32_t i = 1; i <= 20; i++) {
+        peers[i].is_silent = false;
+    }
+    run(4 * SECOND);
+    cr_assert(membership_has_majority(node));
+}
+
+Test(own_side, answers_at_different_times_do_not_add_up_to_a_majority) {
+    lose_majority_of_21();
+    for (uint32_t second = 0; second < 200; second++) {
+        for (uint32_t i = 1; i <= 20; i++) {
+            peers[i].is_silent = i % 5 != second / 7 % 5;
+        }
+        run(SECOND);
+        cr_assert_not(membership_has_majority(node));
+    }
+}
+
+Test(own_side, an_empty_budget_does_not_delay_the_check_after_new_evidence) {
+    form(21);
+    for_each(1, 9, silence);
+    for (int i = 0; i < 10; i++) {
+        fail_probe();
+        run(3 * SECOND);
+    }
+    cr_assert_eq(current_side(), SIDE_MAJORITY);
+    for_each(10, 20, silence);
+    fail_probe();
+    run(SECOND + SCREENING_MS + CHECK_MS);
+    cr_assert_eq(current_side(), SIDE_MINORITY);
+}
+
+Test(own_side, a_minority_finds_out_in_time_while_a_link_is_congested) {
+    form(21);
+    for (uint32_t second = 0; second < 18; second++) {
+        const struct detector_report report = {.kind = REPORT_CONGESTED, .slot = slot_of(1)};
+        (void)membership_report(node, &report, self->now_ns);
+        fail_probe();
+        run(SECOND);
+        if (second == 2) {
+            cr_assert_eq(queries(), SCREENING_SAMPLE);
+            for_each(1, 20, silence);
+        }
+    }
+    cr_assert_not(membership_has_majority(node));
 }

@@ -1,0 +1,43 @@
+/* membership/detector/path_budget.c - what checks and verifications cost their zone's budget.
+ *
+ * A check draws all of its pings before it starts, so it never has to stop halfway. In the end,
+ * only the pings that were lost on a working path stay spent. Those are a sign of congestion,
+ * whereas the pings to a peer that was cut off are refunded when it returns. */
+#include "membership/detector/detector_internal.h"
+
+/* Checks in a full reserve, beyond one for each peer. */
+enum { SPARE_CHECKS = 8 };
+
+uint32_t path_budget_index(const struct detector *detector, const struct detector_peer *known) {
+    return repeat_budgets_find(&detector->paths.budgets, known->zone);
+}
+
+static uint32_t reserve_size(const struct detector *detector, uint32_t index) {
+    return CHECK_PINGS * (detector->paths.zones[index].tracked_count + SPARE_CHECKS);
+}
+
+bool path_budget_draw(struct detector *detector, uint32_t index) {
+    struct repeat_budget *budget = &detector->paths.budgets.of[index];
+    const uint64_t period_ns = detector->settings.period_ns, now_ns = detector->now_ns;
+    detector->paths.zones[index].doubted_ns = now_ns;
+    return (!repeat_budget_is_congested(budget, now_ns) &&
+            repeat_budget_draw(budget, CHECK_PINGS, reserve_size(detector, index), period_ns,
+                               now_ns)) ||
+           repeat_budget_take(budget, CHECK_PINGS, period_ns, now_ns);
+}
+
+void path_budget_refund(struct detector *detector, uint32_t index, uint32_t lost_pings) {
+    repeat_budget_refund(&detector->paths.budgets.of[index], CHECK_PINGS - lost_pings,
+                         reserve_size(detector, index), detector->settings.period_ns);
+}
+
+bool path_budget_allows(struct detector *detector, const struct peer *peer, uint32_t pings) {
+    const uint32_t index = path_budget_index(detector, peers_known(&detector->peers, peer));
+    return repeat_budget_allows(&detector->paths.budgets.of[index], pings,
+                                detector->settings.period_ns, detector->now_ns);
+}
+
+bool path_budget_is_congested(const struct detector *detector, const struct peer *peer) {
+    const uint32_t index = path_budget_index(detector, peers_known(&detector->peers, peer));
+    return repeat_budget_is_congested(&detector->paths.budgets.of[index], detector->now_ns);
+}
