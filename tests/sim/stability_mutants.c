@@ -56,6 +56,9 @@ static bool has_run(const struct impact_result *impact) {
 }
 
 #define STORAGE "set ring.policy storage\n set ring.removal_delay_ms 20000\n"
+#define THIN_LINK                                                                                  \
+    "nodes 30\n zones 3\n duration 175\n at 15 uplink zone 2 2880\n"                               \
+    "at 20 cut zone 2 from not zone 2 for 20\n"
 
 static const struct rule {
     enum mutant mutant;
@@ -99,6 +102,10 @@ static const struct rule {
      "nodes 60\n duration 45\n at 10 mark\n at 10 cut last 2 from not last 2 for 20\n"},
     {MUTANT_NONE, "a rack that has not noticed its partition finds out", absences_are_found,
      "nodes 60\n duration 30\n at 10 mark\n at 10 cut last 6 from not last 6 for 6\n"},
+    {MUTANT_REPEATS_UNLIMITED, "a thin link recovers from an outage", has_run, THIN_LINK},
+    {MUTANT_CONGESTION_UNNOTICED, "it does because its answers are late", has_run, THIN_LINK},
+    {MUTANT_ANSWERS_EARN_NOTHING, "routes recover quickly after a long partial partition", has_run,
+     "nodes 60\n zones 3\n duration 70\n at 20 cut zone 1 from zone 2 for 30\n"},
     /* The storage policy. */
     {MUTANT_REMOVED_IN_MINORITY, "a minority removes no owner", has_run,
      STORAGE "nodes 12\n duration 120\n at 20 cut last 3 from not last 3\n"},
@@ -137,6 +144,11 @@ static uint64_t invariants_for(enum mutant mutant) {
     switch (mutant) {
     case MUTANT_QUORUM_UNCHECKED:
         return CHECKERS_BIT(25);
+    case MUTANT_REPEATS_UNLIMITED:
+    case MUTANT_CONGESTION_UNNOTICED:
+        return CHECKERS_BIT(34);
+    case MUTANT_ANSWERS_EARN_NOTHING:
+        return CHECKERS_BIT(28);
     case MUTANT_REMOVED_IN_MINORITY:
         return CHECKERS_BIT(31);
     case MUTANT_REMOVALS_UNBOUNDED:

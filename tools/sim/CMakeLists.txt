@@ -1,7 +1,8 @@
 # The simulator. Its engine is a library: henge-sim and the tests use it.
 add_library(sim STATIC engine/actions.c engine/engine.c engine/event_queue.c engine/host.c engine/inbox.c engine/network.c engine/packet.c
     engine/sampling.c engine/sim_memory.c engine/stream.c engine/trace.c engine/node_scheduler.c
-    engine/host_clock.c engine/managed.c engine/model_store.c engine/hints.c engine/links.c)
+    engine/host_clock.c engine/managed.c engine/model_store.c engine/hints.c engine/links.c
+    engine/uplinks.c)
 target_include_directories(sim PUBLIC ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
 target_link_libraries(sim PUBLIC node coordinator)
 target_compile_options(sim PRIVATE ${HENGE_LTO_OPTIONS})
@@ -26,7 +27,7 @@ add_library(sim_checkers STATIC
     checkers/routes/i27_requests.c checkers/routes/i28_diversions.c checkers/routes/i29_warnings.c
     checkers/routes/routes.c
     checkers/traffic/i10_bounds.c checkers/traffic/i15_quiescence.c
-    checkers/traffic/i17_broadcasts.c)
+    checkers/traffic/i17_broadcasts.c checkers/traffic/i34_recovery.c)
 target_link_libraries(sim_checkers PUBLIC sim reach m)
 target_compile_options(sim_checkers PRIVATE ${HENGE_LTO_OPTIONS})
 

@@ -117,6 +117,25 @@ Test(sim_network, a_narrow_link_passes_its_capacity) {
     cr_assert(world_agrees());
 }
 
+Test(sim_network, an_uplink_limits_only_what_crosses_it) {
+    world_form(6, 1);
+    sim_act(world.sim, &(struct sim_action){.kind = SIM_UPLINK, .who = {4, 2, 1}, .amount = 5000});
+    world_run(SECONDS(100));
+    /* 1.6 pings and as many ACKs of about 150 bytes cross it per second. */
+    for (enum uplink_way way = 0; way < UPLINK_WAYS; way++) {
+        const uint64_t busy_ns = sim_uplink_offered_ns(world.sim, 4, way);
+        cr_assert(busy_ns > SECONDS(4) && busy_ns < SECONDS(7), "%lu", busy_ns);
+    }
+    cr_assert_eq(sim_counts(world.sim)->link_full, 0);
+    sim_act(world.sim, &(struct sim_action){.kind = SIM_UPLINK, .who = {4, 2, 1}, .amount = 1});
+    world_run(SECONDS(60));
+    cr_assert_gt(sim_counts(world.sim)->link_full, 0);
+    cr_assert(world_status(0, 4) == HENGE_DEAD && world_status(5, 4) == HENGE_ALIVE);
+    world_act_all(SIM_HEAL, 0, 0);
+    world_run(SECONDS(60));
+    cr_assert(world_agrees());
+}
+
 Test(sim_network, copies_and_replays_do_no_harm) {
     world_form(10, 1);
     world_act_all(SIM_DUPLICATE, 300000, 0);

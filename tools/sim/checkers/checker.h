@@ -102,5 +102,6 @@ extern const struct checker checker_kept_owners; /* I30 */
 extern const struct checker checker_removals;    /* I31 */
 extern const struct checker checker_loads;       /* I32 */
 extern const struct checker checker_one_ring;    /* I33 */
+extern const struct checker checker_recovery;    /* I34 */
 
 #endif

@@ -7,7 +7,7 @@
  *     rings/      rings and lookups            I5, I6, I18, I19, I22, I30, I32, I33
  *     majority/   the sides of a partition     I21, I23 to I26, I31
  *     routes/     the choice among owners      I27 to I29
- *     traffic/    packets, queues and memory   I10, I15, I17
+ *     traffic/    packets, queues and memory   I10, I15, I17, I34
  *
  * truth/ tracks what really happened, which they all judge against. */
 #include "tools/sim/checkers/checkers.h"
@@ -57,9 +57,10 @@ const struct invariant checkers_invariants[CHECKERS_INVARIANTS] = {
     {32, false, "I32 bounded-load", "removals leave enough owners, and overload none of them"},
     {33, true, "I33 same-owners",
      "connected nodes agree on the owners without waiting for a timer"},
+    {34, true, "I34 recovery", "traffic returns to its idle level, even on a thin link"},
 };
 
-enum { LISTED = 32 };
+enum { LISTED = 33 };
 static const struct checker *const listed[LISTED] = {
     &checker_monotone,    &checker_tombstone,  &checker_semilattice, &checker_issued,
     &checker_ring,        &checker_lookup,     &checker_events,      &checker_verdicts,
@@ -69,6 +70,7 @@ static const struct checker *const listed[LISTED] = {
     &checker_batching,    &checker_routers,    &checker_absences,    &checker_claims,
     &checker_evictions,   &checker_requests,   &checker_diversions,  &checker_warnings,
     &checker_kept_owners, &checker_removals,   &checker_loads,       &checker_one_ring,
+    &checker_recovery,
 };
 
 /* What only profile henge promises. */
@@ -76,7 +78,7 @@ static const uint64_t strict_only =
     CHECKERS_BIT(8) | CHECKERS_BIT(9) | CHECKERS_BIT(12) | CHECKERS_BIT(13) | CHECKERS_BIT(14) |
     CHECKERS_BIT(15) | CHECKERS_BIT(16) | CHECKERS_BIT(20) | CHECKERS_BIT(21) | CHECKERS_BIT(22) |
     CHECKERS_BIT(23) | CHECKERS_BIT(24) | CHECKERS_BIT(25) | CHECKERS_BIT(26) | CHECKERS_BIT(27) |
-    CHECKERS_BIT(28) | CHECKERS_BIT(29) | CHECKERS_BIT(31) | CHECKERS_BIT(33);
+    CHECKERS_BIT(28) | CHECKERS_BIT(29) | CHECKERS_BIT(31) | CHECKERS_BIT(33) | CHECKERS_BIT(34);
 
 struct checkers {
     struct watch watch;
@@ -167,7 +169,7 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
             incident_sight(watch, host, sight.subject, sight.status);
         }
     }
-#pragma GCC unroll 32
+#pragma GCC unroll 64
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_change != NULL) {
             listed[i]->on_change(watch, checkers->states[i], &sight);
@@ -182,7 +184,7 @@ static void on_event(void *context, struct sim *sim, uint32_t host,
     watch_advance(watch, sim_now_ns(sim));
     uint32_t subject =
         event->name[0] == '\0' ? SIM_NOBODY : watch_subject(watch, hash64_text(event->name));
-#pragma GCC unroll 32
+#pragma GCC unroll 64
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_event != NULL) {
             listed[i]->on_event(watch, checkers->states[i], host, subject, event);
@@ -236,7 +238,7 @@ static void on_step(void *context, struct sim *sim, uint32_t host) {
     }
     note_joined(watch, host);
     note_views(checkers, host);
-#pragma GCC unroll 32
+#pragma GCC unroll 64
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_step != NULL) {
             listed[i]->on_step(watch, checkers->states[i], host);

@@ -1,4 +1,4 @@
-/* tools/sim/checkers/checkers.h - the contract of the protocol, invariants I1..I33, watched while
+/* tools/sim/checkers/checkers.h - the contract of the protocol, invariants I1..I34, watched while
  * the simulator runs.
  *
  * One checker per invariant, each in a file of its own (tools/sim/checkers/checkers.c says which).
@@ -53,7 +53,8 @@ uint64_t checkers_violations_count(const struct checkers *checkers);
 uint64_t checkers_violations_of(const struct checkers *checkers, uint8_t invariant);
 
 /* It was in the scenario's fault set at any time: hosts that a fault action names (crash, restart,
- * leave, pause, stall, deaf, slow, loss, cut, delay, capacity, drift beyond 1 %). */
+ * leave, pause, stall, deaf, slow, loss, cut, delay, capacity, drift beyond 1 %). An uplink
+ * puts all hosts there. */
 bool checkers_was_faulty(const struct checkers *checkers, uint32_t host);
 
 void checkers_counts_get(const struct checkers *checkers, struct checkers_counts *out);

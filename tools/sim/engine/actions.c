@@ -211,6 +211,9 @@ static void fault_ended(struct host *host, enum sim_action_kind kind) {
     case SIM_CAPACITY:
         host->link_free_ns = 0;
         break;
+    case SIM_UPLINK:
+        host->uplink = NULL;
+        break;
     case SIM_CLOCK_DRIFT:
         host_drift_set(host, 0);
         scheduler_resume(host);
@@ -279,6 +282,9 @@ void action_begin(struct sim *sim, const struct scheduled *scheduled) {
     if (kind == SIM_HEAL) {
         heal(sim, &action->who);
         return;
+    }
+    if (kind == SIM_UPLINK) {
+        uplinks_add(sim, action);
     }
     if (sim_is_of_network(action->kind)) {
         network_set(sim, kind, (struct fault){action->amount, scheduled->number});

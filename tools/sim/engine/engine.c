@@ -115,6 +115,7 @@ void sim_destroy(struct sim *sim) {
         host_ring_forget(&sim->hosts[number]);
         host_topology_forget(&sim->hosts[number]);
     }
+    uplinks_destroy(sim);
     model_store_deinit(&sim->topology_store);
     record_store_destroy(sim->store);
     peer_interning_destroy(sim->peer_interning);
@@ -298,14 +299,18 @@ bool sim_is_up(const struct sim *sim, uint32_t host) {
 }
 
 bool sim_is_impaired(const struct sim *sim, uint32_t host) {
-    static const enum sim_action_kind kinds[] = {SIM_PAUSE,    SIM_STALL_GOSSIP, SIM_STALL_DETECTOR,
-                                                 SIM_DEAF,     SIM_SLOW,         SIM_LOSS_IN,
-                                                 SIM_LOSS_OUT, SIM_CAPACITY,     SIM_HIDDEN};
+    static const enum sim_action_kind kinds[] = {
+        SIM_PAUSE,   SIM_STALL_GOSSIP, SIM_STALL_DETECTOR, SIM_DEAF,   SIM_SLOW,
+        SIM_LOSS_IN, SIM_LOSS_OUT,     SIM_CAPACITY,       SIM_HIDDEN, SIM_UPLINK};
     bool is_impaired = false;
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
         is_impaired |= host_has(&sim->hosts[host], kinds[i]);
     }
     return is_impaired;
+}
+
+int64_t sim_fault_amount(const struct sim *sim, uint32_t host, uint8_t kind) {
+    return sim->hosts[host].faults[kind].amount;
 }
 
 bool sim_is_silent(const struct sim *sim, uint32_t host) {

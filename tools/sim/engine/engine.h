@@ -11,6 +11,7 @@
  *     managed.c         a host's application under a managed topology
  *     hints.c           a host's application that reports failed requests
  *     links.c           cuts and delays between groups of hosts
+ *     uplinks.c         links of limited capacity, shared by a group of hosts
  *     network.c         datagrams in flight
  *     stream.c          open streams
  *
@@ -91,6 +92,13 @@ struct link_fault {
     const struct scheduled *scheduled;
 };
 
+struct uplink {
+    struct uplink *next; /* the one that was added before */
+    uint64_t bytes_per_s;
+    uint64_t free_ns[UPLINK_WAYS]; /* when the queue will be empty */
+    uint64_t offered_ns[UPLINK_WAYS];
+};
+
 struct host {
     struct sim *sim;
     uint32_t number;
@@ -135,6 +143,7 @@ struct host {
 
     struct fault faults[SIM_ACTION_KINDS];
     struct link_fault *link_faults;
+    struct uplink *uplink; /* SIM_UPLINK; otherwise NULL */
     struct sim_traffic traffic;
 };
 
@@ -175,6 +184,7 @@ struct sim {
 
     struct sim_network network; /* as it is now */
     struct fault network_faults[SIM_ACTION_KINDS];
+    struct uplink *uplinks;
     struct scheduled *scheduled;
     uint64_t scheduled_count;
 
@@ -319,6 +329,15 @@ void links_fault_begins(struct host *host, const struct scheduled *scheduled);
 void links_fault_ends(struct host *host, uint64_t action);
 /* What faults add to the network's delay. `to` may be SIM_NOBODY. */
 uint64_t links_delay_ns(const struct host *from, uint32_t to);
+
+/* uplinks.c */
+/* Puts the action's hosts behind a new uplink. */
+void uplinks_add(struct sim *sim, const struct sim_action *action);
+void uplinks_destroy(struct sim *sim);
+/* Advances *time_ns to when the packet has passed the uplinks on its way. Returns false if one of
+ * them drops it. `to` may be SIM_NOBODY. */
+bool uplinks_pass(const struct host *from, uint32_t to, size_t bytes, uint64_t *time_ns);
+bool uplinks_are_full(const struct host *from, const struct host *to);
 
 /* hints.c */
 void hints_start(struct sim *sim);

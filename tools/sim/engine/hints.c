@@ -34,6 +34,7 @@ static bool is_answered(const struct host *client, const struct host *server) {
     const uint64_t loss_ppm = sim->network.loss_ppm;
     return server->is_up && !sim_is_silent(sim, server->number) && !host_has(client, SIM_DEAF) &&
            !sample_chance(&sim->hints_random, sim_round_trip_loss_ppm(loss_ppm)) &&
+           !uplinks_are_full(client, server) && !uplinks_are_full(server, client) &&
            sim_delivers(sim, client->number, server->number) &&
            sim_delivers(sim, server->number, client->number);
 }

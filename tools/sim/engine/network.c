@@ -98,6 +98,10 @@ static void transmit(struct host *from, const struct flight *flight) {
         sim->counts.lost++;
         return;
     }
+    if (!uplinks_pass(from, flight->to, bytes, &left_ns)) {
+        sim->counts.link_full++;
+        return;
+    }
     fly(from, flight, left_ns + network_delay_ns(from, flight->to));
     if (sample_chance(&sim->random, sim->network.duplicate_ppm)) {
         sim->counts.duplicated++;

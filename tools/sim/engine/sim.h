@@ -121,6 +121,8 @@ enum sim_action_kind {
                           all hosts but some own keys; every tenth version gives the ring back */
     SIM_HINT,            /* a request: henge_node_hint_failure about host `amount` */
     SIM_LINK_DELAY, /* a fault: `amount` ns more from `who` to `other`; the longest one applies */
+    SIM_UPLINK,     /* a fault: `who` share a link to all others, which carries `amount` bytes per
+                       second for each of them, in each direction */
     SIM_ACTION_KINDS
 };
 
@@ -227,6 +229,8 @@ bool sim_is_cut(const struct sim *sim, uint32_t from, uint32_t to);
 bool sim_delivers(const struct sim *sim, uint32_t from, uint32_t to);
 /* The host has a fault that may keep it from answering any other host. */
 bool sim_is_impaired(const struct sim *sim, uint32_t host);
+/* The amount of the host's fault of this kind, or 0 if it has none. */
+int64_t sim_fault_amount(const struct sim *sim, uint32_t host, uint8_t kind);
 /* It has one that surely does: it is paused, deaf or hidden. */
 bool sim_is_silent(const struct sim *sim, uint32_t host);
 /* Its weight is not 0. */
@@ -261,6 +265,10 @@ struct sim_traffic {
     uint64_t packets_channel[3], bytes_channel[3]; /* by enum channel */
 };
 const struct sim_traffic *sim_traffic(const struct sim *sim, uint32_t host);
+
+enum uplink_way { UPLINK_OUT, UPLINK_IN, UPLINK_WAYS };
+/* How long the host's uplink would have needed for all that was offered to it; 0 without one. */
+uint64_t sim_uplink_offered_ns(const struct sim *sim, uint32_t host, enum uplink_way way);
 
 /* What became of packets, over the whole run. */
 struct sim_counts {

@@ -9,6 +9,7 @@
  * down, the other side hears of the end one delay later. The rules of io/stream/stream.h hold. */
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "membership/protocol/exchange/packed_snapshot.h"
 #include "tools/sim/engine/engine.h"
 #include "tools/sim/engine/sim_memory.h"
@@ -23,6 +24,8 @@
 enum {
     NS_PER_BYTE = 8, /* 1 Gbit/s */
     RECORD_HEAD_BYTES = 2,
+    /* For uplinks: what the segments without data of a short connection add up to, each way. */
+    HANDSHAKE_BYTES = 250,
     SLOT_BITS = 20,
     SLOTS_MAX = (1 << SLOT_BITS) - 1
 };
@@ -38,6 +41,7 @@ struct flow {
     bool is_lent; /* the sender's payload */
     bool is_packed;
     bool is_delivered; /* the last record that was read waits to be handed over */
+    bool is_dropped;   /* by an uplink, so the next record has to set out again */
     uint32_t losses;   /* of the next record */
     uint64_t token;
     struct packed_reader reader; /* of a payload that is not packed: only its bytes */
@@ -198,7 +202,12 @@ static void record_sets_out(struct sim *sim, struct stream *stream, enum stream_
     uint64_t left_ns;
     network_link_ns(from, bytes, false, &left_ns);
     from->traffic.stream_bytes += bytes;
-    flow->losses = 0;
+    flow->losses = flow->is_dropped ? flow->losses : 0;
+    flow->is_dropped = !uplinks_pass(from, stream->sides[part], bytes, &left_ns);
+    if (flow->is_dropped) {
+        arm(sim, stream, part, sim->now_ns + (BLOCKED_RETRY_NS << min_of(flow->losses++, 5U)));
+        return;
+    }
     arm(sim, stream, part, left_ns + delay_ns + bytes * NS_PER_BYTE);
 }
 
@@ -212,13 +221,16 @@ static void connect_event(struct sim *sim, struct stream *stream) {
         return;
     }
     uint64_t timeout_ns = stream->opened_ns + CONNECT_NS;
+    uint64_t passed_ns = sim->now_ns;
     if (!server || server->is_machine_down || is_blocked(sim, client, server) ||
-        is_lost(sim, client, server) || is_lost(sim, server, client)) {
+        is_lost(sim, client, server) || is_lost(sim, server, client) ||
+        !uplinks_pass(client, number, HANDSHAKE_BYTES, &passed_ns) ||
+        !uplinks_pass(server, client->number, HANDSHAKE_BYTES, &passed_ns)) {
         uint64_t retry_ns = sim->now_ns + NS_PER_S;
         arm(sim, stream, CONNECTION, retry_ns < timeout_ns ? retry_ns : timeout_ns);
         return;
     }
-    uint64_t back_ns = sim->now_ns + network_delay_ns(server, client->number);
+    uint64_t back_ns = passed_ns + network_delay_ns(server, client->number);
     if (!server->is_up || server->streams >= SIM_STREAMS_PER_HOST) {
         end_at(sim, stream, back_ns, true); /* refused */
         return;
@@ -306,6 +318,8 @@ void stream_event(struct sim *sim, const struct event *event) {
     }
     if (is_blocked(sim, from, to)) {
         arm(sim, stream, part, sim->now_ns + BLOCKED_RETRY_NS);
+    } else if (flow->is_dropped) {
+        record_sets_out(sim, stream, part, 0);
     } else if (is_lost(sim, from, to)) {
         arm(sim, stream, part, sim->now_ns + retransmit_ns(flow->losses++));
     } else {

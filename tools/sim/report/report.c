@@ -120,6 +120,17 @@ static bool has_copies(const struct sim_settings *settings, const struct figures
     return figures->has_impact && settings->topology_stores == 0;
 }
 
+static json_t *ms_json(uint64_t ms) {
+    return ms != UINT64_MAX ? json_integer((json_int_t)ms) : json_null();
+}
+
+static void set_recovery(json_t *object, const struct run_result *result) {
+    json_object_set_new(object, "converged_ms", ms_json(result->converged_ms));
+    json_object_set_new(object, "majority_ms", ms_json(result->majority_ms));
+    json_object_set_new(object, "idle_ms", ms_json(result->idle_ms));
+    set(object, "uplink_percent", result->counts.uplink_percent);
+}
+
 json_t *report_json(const struct report_head *head, const struct run_result *result) {
     const struct sim_settings *settings = head->settings;
     const struct figures *figures = &result->figures;
@@ -148,9 +159,7 @@ json_t *report_json(const struct report_head *head, const struct run_result *res
                         result->liveness_unjudged != NULL ? json_string(result->liveness_unjudged)
                                                           : json_null());
     json_object_set_new(object, "converged", json_boolean(result->is_converged));
-    json_object_set_new(object, "converged_ms",
-                        result->is_converged ? json_integer((json_int_t)result->converged_ms)
-                                             : json_null());
+    set_recovery(object, result);
     report_detection_json(object, &result->counts, figures);
     set_counts(object, figures);
     json_object_set_new(object, "broadcasts", broadcasts_json(result, settings->hosts));

@@ -29,6 +29,9 @@ struct report_head {
  *   converged, converged_ms   whether all nodes ended with the same members and rings, and how soon
  *                             after the last action, mark or fault. Ignores evicted processes,
  *                             which do count in views_at_end and undetected
+ *   majority_ms, idle_ms      likewise, how soon all nodes had a majority for good, and traffic was
+ *                             near its idle level (I34); null if that was not so at the end
+ *   uplink_percent            the load offered to the fullest uplink, over ten periods near the end
  *   verdicts                  all verdicts; verdicts_on_down are those about hosts that are down,
  *                             verdicts_on_faulty those about faulty hosts that are up
  *   false_positives           verdicts about healthy members; false_positives_healthy are those

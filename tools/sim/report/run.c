@@ -81,6 +81,10 @@ static uint64_t last_action_ns(const struct scenario *scenario, uint64_t end_ns)
     return last_ns;
 }
 
+static uint64_t ms_after(uint64_t from_ns, uint64_t at_ns) {
+    return at_ns == UINT64_MAX ? UINT64_MAX : (time_later(at_ns, from_ns) - from_ns) / NS_PER_MS;
+}
+
 static void gather(struct run *run, uint64_t settled_ns, struct run_result *out) {
     const struct violation *kept;
     out->is_done = !run->is_stopped;
@@ -91,10 +95,9 @@ static void gather(struct run *run, uint64_t settled_ns, struct run_result *out)
     measures_get(run->measures, &out->figures);
     checkers_counts_get(run->checkers, &out->counts);
     out->is_converged = out->counts.agreed_since_ns != UINT64_MAX;
-    out->converged_ms = !out->is_converged ? UINT64_MAX
-                        : out->counts.agreed_since_ns <= settled_ns
-                            ? 0
-                            : (out->counts.agreed_since_ns - settled_ns) / NS_PER_MS;
+    out->converged_ms = ms_after(settled_ns, out->counts.agreed_since_ns);
+    out->majority_ms = ms_after(settled_ns, out->counts.majority_since_ns);
+    out->idle_ms = ms_after(settled_ns, out->counts.idle_since_ns);
     out->liveness_unjudged = checkers_liveness_unjudged(run->checkers);
     out->violations_count = checkers_violations_count(run->checkers);
     out->violations_kept = checkers_violations(run->checkers, &kept);

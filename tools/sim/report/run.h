@@ -24,6 +24,7 @@ struct run_result {
     const char *liveness_unjudged; /* why not; NULL: it was judged */
     bool is_converged;             /* all up hosts hold the same members and rings at the end */
     uint64_t converged_ms;         /* after the last action and the mark; UINT64_MAX: it is not */
+    uint64_t majority_ms, idle_ms; /* likewise, until all have a majority, and traffic is idle */
     struct figures figures;
     struct checkers_counts counts;
     struct violation violations[CHECKERS_KEPT];

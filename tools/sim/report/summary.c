@@ -22,6 +22,8 @@ static const struct {
     {"outage detection, first node", " ms", NS_PER_MS, METRIC(figures.outage_first.median_ns)},
     {"update latency, p99", " ms", NS_PER_MS, METRIC(figures.dissemination.p99_ns)},
     {"convergence after the last action", " ms", 1, METRIC(converged_ms)},
+    {"majority after the last action", " ms", 1, METRIC(majority_ms)},
+    {"idle traffic after the last action", " ms", 1, METRIC(idle_ms)},
     {"ring versions, max (healthy node)", "", 1, METRIC(figures.ring_versions_max)},
     {"bytes per node per second", "", 1, METRIC(figures.bytes_per_node_s_mean)},
     {"wall time", " ms", 1, METRIC(wall_ms)},

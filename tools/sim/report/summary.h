@@ -7,7 +7,7 @@
 #include "tools/sim/report/samples.h"
 #include <stdio.h>
 
-enum { SUMMARY_METRICS = 12 };
+enum { SUMMARY_METRICS = 14 };
 
 /* Begins as {0}. */
 struct summary {

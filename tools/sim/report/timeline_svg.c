@@ -47,6 +47,7 @@ static const struct {
     [SIM_INSTALL] = {"installs a ring", "#1b7f7f"},
     [SIM_HINT] = {"hint", "#b8860b"},
     [SIM_LINK_DELAY] = {"link delay", "#d4b06a"},
+    [SIM_UPLINK] = {"limited uplink", "#a68a64"},
 };
 
 struct drawing {

@@ -50,6 +50,7 @@ static const struct verb {
     [SIM_INSTALL] = {"install", AMOUNT_NUMBER, 1, INT64_MAX}, /* version */
     [SIM_HINT] = {.name = "hint", .amount = AMOUNT_HOST},
     [SIM_LINK_DELAY] = {.name = "link-delay", .amount = AMOUNT_TIME},
+    [SIM_UPLINK] = {"uplink", AMOUNT_NUMBER, 1, INT64_C(1000000000000)}, /* bytes per second */
 };
 
 /* 0: no verb has this name. */
@@ -180,6 +181,11 @@ static bool spread(struct scenario *scenario, struct line *line) {
     struct sim_action action = line->action;
     if (sim_is_of_network(action.kind)) {
         return scenario_add(scenario, &action);
+    }
+    if (action.kind == SIM_UPLINK && line->who.count > 0 &&
+        scenario_hosts_run(&line->who, 0).count < line->who.count) {
+        return scenario_fail(scenario, "uplink: the hosts must be evenly spaced, as in 10..19 or "
+                                       "zone 2");
     }
     for (uint32_t at = 0; at < line->who.count; at += action.who.count) {
         action.who = scenario_hosts_run(&line->who, at);

@@ -4,6 +4,9 @@
 #include "tools/sim/scenario/swarm_sequence.h"
 
 enum { RECOVERY_PERIODS = 30, RECOVERY_MIN_S = 20, OVERLAPPING_MAX = 3 };
+/* Bytes per host and period: a thin link has a dozen times its idle traffic, or somewhat more. */
+enum { THIN_BYTES_MIN = 3000, THIN_BYTES_MAX = 8000, CONGESTED_BYTES_MAX = 300 };
+enum { THIN_RECOVERY_PERIODS = 135 }; /* long enough for I34 */
 
 struct drawing {
     struct scenario *scenario;
@@ -110,6 +113,29 @@ static void add_incident(struct drawing *drawing, uint64_t at_ns) {
     }
 }
 
+static struct sim_action draw_uplink(struct drawing *drawing, uint64_t at_ns) {
+    const uint64_t bytes = draw(drawing, THIN_BYTES_MIN, THIN_BYTES_MAX);
+    return (struct sim_action){
+        .at_ns = at_ns,
+        .kind = SIM_UPLINK,
+        .who = draw_group(drawing),
+        .amount = (int64_t)(bytes * NS_PER_S / time_earlier(drawing->period_ns, NS_PER_S))};
+}
+
+/* A group's thin link fails or is congested, and is still thin while the cluster recovers. */
+static void add_thin_link(struct drawing *drawing, uint64_t at_ns) {
+    struct scenario *scenario = drawing->scenario;
+    const uint64_t fault_ns = draw(drawing, 2, 60) * drawing->period_ns;
+    struct sim_action uplink = draw_uplink(drawing, at_ns + fault_ns);
+    uplink.duration_ns = THIN_RECOVERY_PERIODS * time_later(drawing->period_ns, NS_PER_S);
+    postpone(scenario, scenario->count, uplink.at_ns + uplink.duration_ns);
+    (void)scenario_add(scenario, &uplink);
+    uplink.at_ns = at_ns;
+    uplink.duration_ns = fault_ns;
+    uplink.amount = chance(drawing, 50) ? 1 : (int64_t)draw(drawing, 1, CONGESTED_BYTES_MAX);
+    (void)scenario_add(scenario, &uplink);
+}
+
 void swarm_correlate(struct scenario *scenario, uint64_t from_ns, uint64_t until_ns) {
     struct sim_settings *settings = &scenario->settings;
     struct drawing drawing = {.scenario = scenario,
@@ -135,6 +161,13 @@ void swarm_correlate(struct scenario *scenario, uint64_t from_ns, uint64_t until
         }
         add_fault(&drawing, &fault);
     }
+    /* Drawn apart, so that a seed has the same other faults with and without. */
+    struct drawing thin = drawing;
+    thin.random = random_of_seed(hash64_pair(settings->seed, SIM_UPLINK));
+    if (chance(&thin, 10)) {
+        const struct sim_action uplink = draw_uplink(&thin, draw(&thin, from_ns, until_ns - 1));
+        (void)scenario_add(scenario, &uplink);
+    }
     if (scenario->fixed & SCENARIO_FIXED_DURATION) {
         return;
     }
@@ -143,5 +176,7 @@ void swarm_correlate(struct scenario *scenario, uint64_t from_ns, uint64_t until
     } else if (settings->hosts >= SWARM_SEQUENCE_HOSTS_MIN && chance(&drawing, 70)) {
         const size_t count = scenario->count;
         postpone(scenario, count, swarm_sequence(scenario, &drawing.random, from_ns));
+    } else if (chance(&thin, 60)) {
+        add_thin_link(&thin, from_ns);
     }
 }

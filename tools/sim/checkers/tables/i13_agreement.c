@@ -226,7 +226,8 @@ uint64_t agreement_bound_ns(const struct watch *watch) {
 /* A path of little capacity lets go of the SYNCs of many seconds at once when it is healed. */
 static bool was_any_path_narrow(const struct watch *watch) {
     for (uint32_t host = 0; host < watch->hosts_count; host++) {
-        if (watch->hosts[host].fault_ns[SIM_CAPACITY] != 0) {
+        if (watch->hosts[host].fault_ns[SIM_CAPACITY] != 0 ||
+            watch->hosts[host].fault_ns[SIM_UPLINK] != 0) {
             return true;
         }
     }

@@ -60,14 +60,6 @@ static uint32_t most_sent(const struct quiescence *own) {
     return most;
 }
 
-static uint64_t sent(const struct watch *watch) {
-    uint64_t sum = 0;
-    for (uint32_t host = 0; host < watch->hosts_count; host++) {
-        sum += sim_traffic(watch->sim, host)->packets;
-    }
-    return sum;
-}
-
 static bool is_quiet(const struct watch *watch, const struct quiescence *own) {
     const struct sim_network *network = &sim_settings(watch->sim)->network;
     /* Where delays scatter widely some probes take the indirect way, however quiet it is. */
@@ -91,7 +83,7 @@ static void judge(struct watch *watch, const struct quiescence *own) {
     uint64_t nodes = watch->up_count;
     uint64_t periods = (watch->now_ns - own->begun_ns) / watch->period_ns + 1;
     uint64_t seconds = (watch->now_ns - own->begun_ns) / UINT64_C(1000000000) + 1;
-    uint64_t packets = sent(watch) - own->sent_before;
+    uint64_t packets = watch_packets_sent(watch) - own->sent_before;
     uint64_t probes = 2 * nodes * periods;
     uint64_t syncs = 4 * nodes * (periods / SYNC_PERIODS_RANDOM + 1);
     if (nodes < watch->hosts_count) {
@@ -144,7 +136,7 @@ static void on_sample(struct watch *watch, void *state) {
     }
     if (own->begun_ns == 0) {
         own->begun_ns = watch->now_ns;
-        own->sent_before = sent(watch);
+        own->sent_before = watch_packets_sent(watch);
         memset(own->sent, 0, sizeof(own->sent));
     }
 }

@@ -4,7 +4,7 @@
 
 #include "tools/sim/engine/sim.h"
 
-enum { CHECKERS_INVARIANTS = 33, CHECKERS_KEPT = 64, CHECKERS_TEXT_BYTES = 160 };
+enum { CHECKERS_INVARIANTS = 34, CHECKERS_KEPT = 64, CHECKERS_TEXT_BYTES = 160 };
 
 struct invariant {
     uint8_t number; /* from 1, as in docs/testing.md */
@@ -40,6 +40,9 @@ struct checkers_counts {
      * how long after checkers_healed that first was so; UINT64_MAX = is not so, was never so. */
     uint64_t agreed_since_ns;
     uint64_t converged_after_ns;
+    /* Since when all up hosts have a majority, and the traffic is near its idle level (I34). */
+    uint64_t majority_since_ns, idle_since_ns;
+    uint64_t uplink_percent; /* the recent load of the fullest uplink */
 };
 
 #endif

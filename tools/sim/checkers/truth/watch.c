@@ -131,3 +131,11 @@ void watch_bounds(struct watch *watch) {
                         config->ring_removal_delay_ms * UINT64_C(1000000) +
                         watch->suspicion_min_ns + watch->period_ns;
 }
+
+uint64_t watch_packets_sent(const struct watch *watch) {
+    uint64_t sum = 0;
+    for (uint32_t host = 0; host < watch->hosts_count; host++) {
+        sum += sim_traffic(watch->sim, host)->packets;
+    }
+    return sum;
+}

@@ -173,6 +173,9 @@ const struct issued *watch_find_issued(const struct watch *watch, uint32_t host,
 /* Returns whether the storage policy decides the ring of this host, which is up. */
 bool watch_keeps_owners(const struct watch *watch, uint32_t host);
 
+/* The datagrams that all hosts have sent so far. */
+uint64_t watch_packets_sent(const struct watch *watch);
+
 /* "ALIVE", ...: henge_member_status_text is the runtime's, which the simulator does without. */
 const char *watch_status_text(uint8_t status);
 

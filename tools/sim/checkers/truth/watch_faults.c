@@ -24,6 +24,7 @@ static enum effect effect_of(const struct sim_action *action) {
     case SIM_CUT:
     case SIM_DELAY:
     case SIM_CAPACITY:
+    case SIM_UPLINK:
     case SIM_HIDDEN:
         return EFFECT_HOST;
     case SIM_LINK_DELAY:
@@ -53,8 +54,8 @@ static void befalls(struct watch *watch, const struct sim_hosts *hosts, uint8_t 
                     uint64_t end_ns) {
     for (uint32_t i = 0; i < hosts->count; i++) {
         struct host_facts *facts = &watch->hosts[hosts->first + i * hosts->step];
-        /* Several cuts add up; of another kind the second replaces the first. */
-        if (!sim_is_of_links(kind) || end_ns > facts->fault_ns[kind]) {
+        /* Several cuts or uplinks add up; of another kind the second replaces the first. */
+        if (!(sim_is_of_links(kind) || kind == SIM_UPLINK) || end_ns > facts->fault_ns[kind]) {
             facts->fault_ns[kind] = end_ns;
         }
         facts->was_faulty = true;
@@ -151,6 +152,10 @@ void watch_action(struct watch *watch, const struct sim_action *action) {
         befalls(watch, &action->who, action->kind, end_ns);
         if (sim_is_of_links(action->kind)) {
             befalls(watch, &action->other, action->kind, end_ns);
+        }
+        if (action->kind == SIM_UPLINK) { /* all others are at its far end */
+            const struct sim_hosts all = {0, watch->hosts_count, 1};
+            befalls(watch, &all, action->kind, end_ns);
         }
         if (action->kind == SIM_CUT) {
             watch->had_cut = watch->had_cut || action->duration_ns == 0 ||
