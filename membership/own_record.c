@@ -6,7 +6,6 @@
 #include "base/mutant.h"
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
-#include "membership/state/suspicion.h"
 #include <string.h>
 
 /* The payload version carries marks only with this feature (record_marks.h). */
@@ -156,7 +155,9 @@ void own_record_set_version(struct membership *membership, uint64_t generation, 
         return;
     }
     suspicion_check_self_suspected(&membership->suspicion_check, state);
-    suspicions_doubt(state);
+    if (!membership_has_majority(membership)) {
+        quiet_healing_refuted(&membership->quiet_healing, state);
+    }
     if (version >= VERSION_MAX && node_state_is_active(state)) {
         /* If out of memory, the next suspicion triggers a retry. */
         (void)own_record_raise_generation(membership, member_generation(own));

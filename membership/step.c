@@ -165,6 +165,7 @@ void membership_step(struct membership *membership, uint64_t now_ns, uint64_t wa
                         quiet_healing_members(&membership->quiet_healing, state),
                         accept_deferred_report, membership);
         check_suspicions(membership, watermark_ns);
+        quiet_healing_step(&membership->quiet_healing, state);
         suspicion_check_step(&membership->suspicion_check, state);
     }
     forget_members(membership);
@@ -218,6 +219,8 @@ uint64_t membership_deadline(const struct membership *membership) {
         is_gone ? TIME_NEVER
                 : suspicion_check_deadline(&membership->suspicion_check, &membership->state),
         is_gone ? TIME_NEVER : membership->challenges.due_ns,
+        is_gone ? TIME_NEVER
+                : quiet_healing_deadline(&membership->quiet_healing, &membership->state),
         is_gone ? TIME_NEVER : suspicions_deadline(&membership->state.suspicions),
         is_gone ? TIME_NEVER : lazy_push_deadline(&membership->lazy_push, &membership->state),
         is_gone ? TIME_NEVER : anti_entropy_deadline(&membership->anti_entropy, &membership->state),

@@ -30,7 +30,6 @@ struct suspicion {
     uint32_t next_free;
     uint8_t reporters_count;
     bool is_port_closed; /* this node's last probe found the suspect's port closed */
-    bool is_doubted;     /* a challenge is due, because this node may have been partitioned */
     bool is_firm;        /* SUSPICION_FIRM has been returned */
 };
 
@@ -53,7 +52,6 @@ struct suspicions {
     struct map by_slot; /* maps the slot of each SUSPECT member to its entry ID */
     uint32_t count, reached, capacity, free_first;
     uint64_t next_ns;         /* the next deadline; may be too early, never too late */
-    uint64_t doubted_ns;      /* when suspicions_doubt last had an effect */
     uint64_t paced_ns;        /* the earliest time for the next pass */
     uint32_t begun;           /* started since the node was created; wraps around */
     bool is_watermark_wanted; /* an expired suspicion is waiting for the receive watermark */

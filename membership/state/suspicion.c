@@ -116,29 +116,6 @@ void suspicions_thaw(struct suspicions *suspicions, uint64_t frozen_ns, uint64_t
     }
 }
 
-static bool has_suspicion_since(const struct suspicions *suspicions, uint64_t since_ns) {
-    for (uint32_t id = 0; id < suspicions->reached; id++) {
-        const struct suspicion *suspicion = &suspicions->entries[id];
-        if (suspicion->slot != NO_SLOT && suspicion->started_ns <= since_ns) {
-            return true;
-        }
-    }
-    return false;
-}
-
-void suspicions_doubt(struct node_state *state) {
-    struct suspicions *suspicions = &state->suspicions;
-    const uint64_t since_ns = state->now_ns - min_of(state->now_ns, suspicion_min_ns(state));
-    if (suspicions->doubted_ns > since_ns || !has_suspicion_since(suspicions, since_ns)) {
-        return;
-    }
-    for (uint32_t id = 0; id < suspicions->reached; id++) {
-        suspicions->entries[id].is_doubted = true;
-    }
-    suspicions->doubted_ns = state->now_ns;
-    suspicions->next_ns = 0;
-}
-
 uint32_t suspicions_by(const struct suspicions *suspicions, uint64_t reporter) {
     uint32_t count = 0;
     for (uint32_t id = 0; id < suspicions->reached; id++) {
@@ -281,7 +258,6 @@ uint64_t suspicion_answer_ns(const struct node_state *state) {
 void suspicion_challenged(struct node_state *state, uint32_t slot) {
     struct suspicion *suspicion =
         &state->suspicions.entries[suspicion_of(&state->suspicions, slot)];
-    suspicion->is_doubted = false;
     suspicion->challenged_ns = state->now_ns;
     suspicion->unanswered_ns = state->now_ns + suspicion_answer_ns(state);
 }

@@ -62,11 +62,6 @@ void suspicions_shift(struct suspicions *suspicions, uint64_t gap_ns, uint64_t n
 
 /* Extends all suspicions by the length of an isolation, once contact is restored. */
 void suspicions_thaw(struct suspicions *suspicions, uint64_t frozen_ns, uint64_t now_ns);
-/* This node has had to refute a suspicion, so it may be the one that was partitioned. If one of
- * its own suspicions has lasted for the minimum timeout, the other side may not flood its
- * refutations (quiet_healing.h), so all suspects are challenged. That happens at most once per
- * minimum timeout. */
-void suspicions_doubt(struct node_state *state);
 /* The number of members that this reporter suspects. */
 uint32_t suspicions_by(const struct suspicions *suspicions, uint64_t reporter);
 /* Adds the reporters of an update to this slot's suspicion. Returns true if any are new. */

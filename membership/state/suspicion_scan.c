@@ -154,9 +154,6 @@ static uint64_t challenge_time(const struct node_state *state, struct suspicion 
     if (!state->settings.profile->is_suspicion_verified || is_skipped) {
         return TIME_NEVER;
     }
-    if (suspicion->is_doubted) {
-        return state->now_ns;
-    }
     const uint64_t lead_ns = challenge_lead_ns(state);
     if (due_ns <= state->now_ns + lead_ns) {
         return suspicion->unanswered_ns == 0 ? state->now_ns : TIME_NEVER;

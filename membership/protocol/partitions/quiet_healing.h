@@ -10,7 +10,7 @@
  *   and slower gossip would preempt fewer of their challenges.
  *
  * The rack does not depend on that wave. It pulls the members that it considers dead, and
- * challenges its suspects (suspicion.h). Releases up to 0.6 do not challenge, so the return of one
+ * challenges its suspects. Releases up to 0.6 do not challenge, so the return of one
  * of those keeps the flood.
  *
  * At other times a refutation races its suspicion, and every node that it reaches first is one that
@@ -31,8 +31,10 @@ enum { HEALING_PERIODS = 5 };
 /* Start with all zero. */
 struct quiet_healing {
     uint64_t until_ns;
-    uint32_t returned;     /* members, in the healing that lasts until then */
-    bool has_older_member; /* one of them depends on the flood */
+    uint32_t returned;      /* members, in the healing that lasts until then */
+    bool has_older_member;  /* one of them depends on the flood */
+    uint64_t challenged_ns; /* when this node last began to challenge its suspects, or 0 */
+    uint32_t unchallenged;  /* the suspicions with a lower ID are still to be challenged */
 };
 
 /* The member in `slot` has returned, after this node had lost contact with it. */
@@ -40,5 +42,13 @@ void quiet_healing_returned(struct quiet_healing *healing, const struct node_sta
                             uint32_t slot, const struct member_transition *transition);
 /* The number of members that have just returned, or 0 if gossip must not be reduced now. */
 uint32_t quiet_healing_members(const struct quiet_healing *healing, const struct node_state *state);
+
+/* This node has refuted a suspicion while it had no majority, so its own partition may be over. If
+ * that was a long one, it challenges each of its suspects, at most once per minimum timeout. */
+void quiet_healing_refuted(struct quiet_healing *healing, const struct node_state *state);
+/* Sends those challenges, even while an isolation has frozen the suspicions. */
+void quiet_healing_step(struct quiet_healing *healing, struct node_state *state);
+uint64_t quiet_healing_deadline(const struct quiet_healing *healing,
+                                const struct node_state *state);
 
 #endif

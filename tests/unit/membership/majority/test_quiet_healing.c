@@ -1,5 +1,4 @@
 /* test_quiet_healing.c - when a node gossips less after a partition, and what makes up for that. */
-#include "membership/state/suspicion.h"
 #include "tests/unit/membership/majority/scripted_peers.h"
 
 TestSuite(quiet_healing, .fini = stop);
@@ -71,21 +70,33 @@ Test(quiet_healing, the_return_of_an_older_release_keeps_the_flood) {
     cr_assert(is_quiet());
 }
 
-static bool is_challenged_after_refuting(uint32_t number) {
-    suspicion_challenged(self, slot_of(number));
-    own_record_set_version(node, member_generation(member_own(self)),
-                           member_own(self)->version + 1);
-    return self->suspicions.entries[suspicion_of(&self->suspicions, slot_of(number))].is_doubted;
+static uint32_t challenges_after_refuting(void) {
+    const struct member *own = member_own(self);
+    run(0);
+    own_record_set_version(node, member_generation(own), own->version + 1);
+    clear_sent();
+    quiet_healing_step(&node->quiet_healing, self);
+    return sent[MESSAGE_GOSSIP_REPLY].count;
 }
 
-Test(quiet_healing, a_node_that_refutes_challenges_its_suspects_after_a_long_partition) {
-    form_cluster();
+Test(quiet_healing, a_minority_that_refutes_challenges_its_suspects_after_a_long_partition) {
+    form(9);
+    for_each(1, 5, silence);
+    for_each(1, 5, suspect);
+    run(2500);
+    cr_assert_not(membership_has_majority(node));
+    cr_assert_eq(challenges_after_refuting(), 0U);
+    run(SECOND);
+    suspect(6);
+    self->isolation.is_frozen = true;
+    cr_assert_eq(challenges_after_refuting(), 6U, "also the recent one");
+    run(2 * SECOND);
+    cr_assert_eq(challenges_after_refuting(), 0U, "once per minimum timeout");
+}
+
+Test(quiet_healing, a_majority_that_refutes_challenges_no_suspect) {
+    form(9);
     suspect(AWAY);
-    skip(2 * SECOND);
-    cr_assert_not(is_challenged_after_refuting(AWAY));
-    skip(2 * SECOND);
-    suspect(OTHER);
-    cr_assert(is_challenged_after_refuting(OTHER), "also the recent ones");
-    skip(2 * SECOND);
-    cr_assert_not(is_challenged_after_refuting(OTHER), "once per minimum timeout");
+    run(10 * SECOND);
+    cr_assert_eq(challenges_after_refuting(), 0U);
 }
