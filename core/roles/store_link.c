@@ -137,6 +137,11 @@ void store_links_step(struct henge_node *node) {
         const bool has_majority = counter_get(&counters->has_majority) != 0;
         const bool has_role_majority = counter_get(&counters->has_role_majority) != 0;
         if (has_majority != link->has_majority || has_role_majority != link->has_role_majority) {
+            if (link->role[0] == '\0' ? link->has_majority && !has_majority
+                                      : link->has_role_majority && !has_role_majority) {
+                link->has_lost_majority = true;
+                wake(link);
+            }
             link->has_majority = has_majority;
             link->has_role_majority = has_role_majority;
             subscription_signal(link->events);
@@ -460,7 +465,8 @@ static void take(struct store_link *link, struct store_call *call) {
     call->datagrams = link->datagrams;
     call->has_lost_changes = link->has_lost_changes;
     link->changes = link->datagrams = (struct store_notes){0};
-    link->has_lost_changes = false;
+    call->has_lost_majority = link->has_lost_majority;
+    link->has_lost_changes = link->has_lost_majority = false;
     atomic_store_explicit(&link->has_input, is_full, memory_order_relaxed);
 }
 

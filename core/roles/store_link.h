@@ -103,6 +103,7 @@ struct store_link {
     uint64_t arrived;
     bool awaits_data;
     bool has_majority, has_role_majority; /* the node's, when the store was last woken for them */
+    bool has_lost_majority;               /* since the last TAKE */
     double zone_risk;                     /* ring_zone_risk of the last current ring */
     struct henge_condition_state conditions[STORE_CONDITIONS];
     uint8_t percent; /* see STORE_PROGRESS */
@@ -134,7 +135,7 @@ struct store_call {
     struct store_rings rings[STORE_RINGS_MAX - 1];
     uint32_t rings_count;
     struct store_notes changes, datagrams;
-    bool has_lost_changes;
+    bool has_lost_changes, has_lost_majority;
     struct store_unlisted *unlisted;
 
     /* GIVE */

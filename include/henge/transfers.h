@@ -150,9 +150,9 @@ struct henge_transfer_event {
 };
 
 enum henge_transfers_state {
-    /* Only with has_quorum_writes: the member has started or been absent, and a majority has yet
-     * to accept its disk, or its old keys have yet to be deleted. Reject all requests, including
-     * other members' fetches. */
+    /* Only with has_quorum_writes: a majority has yet to accept the disk, since the member
+     * started, was absent or lost its majority; or its old keys have yet to be deleted. Reject all
+     * requests, including other members' fetches. */
     HENGE_TRANSFERS_CHECKING = 0,
     /* Only with has_quorum_writes: the disk may have keys that have since been deleted, and writes
      * that no other member has. It is neither read nor deleted. Reject all requests and exit. The

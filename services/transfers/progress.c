@@ -119,6 +119,8 @@ static enum henge_status take_input(struct henge_transfers *transfers, uint32_t 
     }
     bool has_memory = take_rings(transfers, &input, released_out);
     has_memory &= take_members(transfers, &input);
+    /* The notice of an absence can come after the majority is back, which would be too late. */
+    transfers->disk.was_absent |= input.has_lost_majority && transfers->disk.is_covered;
     react(transfers);
     has_memory = has_memory && debts_step(transfers);
     transfers->may_fetch = has_memory && may_fetch(transfers); /* the answers depend on it */

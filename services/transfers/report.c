@@ -203,8 +203,10 @@ static bool is_former_owner(const struct henge_transfers *transfers,
 static void report_holders(struct henge_transfers *transfers) {
     struct henge_condition_state state = {0};
     char names[NAMES_BYTES] = "";
-    if (!sees_majority(transfers) && roster_reaches_owners(transfers) &&
-        transfers->holders_missing > 0 && write_names(transfers, is_former_owner, names) > 0) {
+    const bool is_outvoted = transfers->disk.standing == STANDING_CHECKING ||
+                             (!sees_majority(transfers) && transfers->holders_missing > 0);
+    if (is_outvoted && roster_reaches_owners(transfers) &&
+        write_names(transfers, is_former_owner, names) > 0) {
         CONDITION_CAUSE(&state,
                         "the transfers have no majority, because former owners that may hold data "
                         "still count: %.150s",

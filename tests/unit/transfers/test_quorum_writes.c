@@ -170,6 +170,8 @@ Test(quorum_writes, an_absence_keeps_the_copy_complete) {
     stores_stop(LAST);
     hosts[1].is_cut_off = true;
     run(60 * SECOND);
+    cr_expect_eq(state_of(1), HENGE_TRANSFERS_CHECKING, "it must not wait for the notice");
+    cr_expect_eq(stores_complete_share(1), 0);
     hosts[1].is_cut_off = false;
     run(60 * SECOND);
     cr_expect_eq(state_of(1), HENGE_TRANSFERS_COMPLETE);
@@ -350,6 +352,19 @@ Test(quorum_writes, too_few_owners_are_no_refill) {
     stores_stop(2);
     run(30 * SECOND);
     expect_admitted_with_data(2);
+}
+
+Test(quorum_writes, a_condition_names_the_holders_that_keep_a_member_checking) {
+    form(7);
+    set_stuck(true);
+    for (int i = 3; i < 7; i++) {
+        cr_assert_eq(henge_node_leave(hosts[i].node, 5 * SECOND), HENGE_OK);
+        stores_stop(i);
+    }
+    restart(1, 0);
+    run(30 * SECOND);
+    cr_assert_eq(state_of(1), HENGE_TRANSFERS_CHECKING);
+    cr_expect(has_cause(1, "holders_missing", "h3"));
 }
 
 /* --- An old disk is never a source --- */
