@@ -183,11 +183,14 @@ static struct ballot count_ballot(const struct henge_transfers *transfers) {
 }
 
 /* A replaced owner stays in the ring for a while, but does not count toward the node's majority. So
- * it is also enough if all the members that make up that majority agree. */
+ * half is enough if that is all the members that make up that majority. The view can lag behind
+ * the majority, so both must have been steady. */
 static bool is_carried(const struct henge_transfers *transfers, const struct ballot *ballot,
                        uint32_t votes) {
+    const bool is_steady = transfers->now_ns - transfers->disk.majority_ns >= STRAGGLERS_NS;
     return is_majority(votes, ballot->voters + ballot->missing) ||
-           (votes == ballot->live && ballot->missing == 0 && sees_majority(transfers));
+           (2 * votes == ballot->voters && votes == ballot->live && ballot->missing == 0 &&
+            is_steady);
 }
 
 static bool has_quorum(const struct henge_transfers *transfers, const struct ballot *ballot) {
@@ -239,7 +242,8 @@ static void decide_claim(struct henge_transfers *transfers, const struct ballot 
 
 static void begin_round(struct henge_transfers *transfers) {
     transfers->disk.round = ++transfers->clock;
-    transfers->disk.round_ns = transfers->disk.ask_ns = transfers->now_ns;
+    transfers->disk.round_ns = transfers->disk.ask_ns = transfers->disk.majority_ns =
+        transfers->now_ns;
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         transfers->peers.all[i]->disk.finding = FINDING_NONE;
         transfers->peers.all[i]->disk.heard_from = 0;
@@ -265,6 +269,7 @@ static uint64_t check(struct henge_transfers *transfers) {
     if (disk->round == 0) {
         begin_round(transfers);
     }
+    disk->majority_ns = sees_majority(transfers) ? disk->majority_ns : transfers->now_ns;
     const struct ballot ballot = count_ballot(transfers);
     const bool is_late = transfers->now_ns - disk->round_ns >= STRAGGLERS_NS;
     if (!transfers->is_pending && has_quorum(transfers, &ballot) &&

@@ -73,6 +73,7 @@ struct own_disk {
     enum finding ruling; /* the gravest finding of this check */
     uint64_t round;      /* of the check; 0: begin another */
     uint64_t round_ns, ask_ns;
+    uint64_t majority_ns; /* since when the store has had a majority in this round */
 };
 
 /* The attempt to retire one disk. */

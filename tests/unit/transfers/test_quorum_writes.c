@@ -212,6 +212,24 @@ Test(quorum_writes, a_displaced_member_loses_only_those_ranges) {
     cr_expect_gt(stores_complete_share(LAST), 0.5);
 }
 
+/* The node regains its majority before its view shows the other members again. */
+Test(quorum_writes, so_does_a_member_that_was_displaced_during_a_partition) {
+    set_removal_delay(LONG_DELAY);
+    form(MEMBERS);
+    hosts[LAST].is_cut_off = stores[LAST][0].is_stuck = true;
+    start_empty(MEMBERS, 0);
+    run(60 * SECOND);
+    drain_and_leave(MEMBERS);
+    hosts[LAST].is_cut_off = false;
+    for (int ms = 0; ms < 60000 && state_of(LAST) == HENGE_TRANSFERS_CHECKING; ms += 20) {
+        stores_run(20);
+    }
+    cr_expect_eq(state_of(LAST), HENGE_TRANSFERS_INCOMPLETE);
+    run(5 * SECOND);
+    cr_expect_lt(stores_complete_share(LAST), 1);
+    cr_expect_gt(stores_complete_share(LAST), 0.5);
+}
+
 static void expect_nothing_kept(bool *option) {
     form(MEMBERS);
     *option = true;
