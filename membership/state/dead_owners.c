@@ -1,4 +1,5 @@
 /* membership/state/dead_owners.c - see dead_owners.h. */
+#include "base/mutant.h"
 #include "membership/state/dead_owners.h"
 #include "base/hash.h"
 
@@ -52,7 +53,12 @@ static uint64_t founding_ms(const struct node_state *state) {
 
 uint64_t dead_owners_founded_ms(const struct node_state *state) {
     const struct list_version *version = &state->owners->version;
-    const uint64_t founded_ms = version->lineage + founding_ms(state);
+    /* A break before that confirmation starts its wait again. */
+    const bool has_restarted = version->break_from_ms != 0 &&
+                               version->break_from_ms < version->lineage + founding_ms(state) &&
+                               !MUTANT(FOUNDING_IGNORES_BREAK);
+    const uint64_t founded_ms =
+        (has_restarted ? version->break_until_ms : version->lineage) + founding_ms(state);
     const uint64_t confirmed_ms =
         node_state_has_current_list(state) ? node_state_wall_ms(state) : version->confirmed_ms;
     return version->kind == LIST_CONFIRMED && founded_ms <= confirmed_ms ? founded_ms : TIME_NEVER;
