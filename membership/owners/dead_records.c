@@ -23,6 +23,6 @@ bool dead_records_accept(const struct node_state *state, const struct update *up
     const struct missing_member *entry = missing_find(&state->owners->missing, update->name_hash);
     /* A node without a list of its own needs the owners for its first ring. */
     return !MUTANT(DEAD_OWNERS_NOT_PULLED) &&
-           (state->owners->version.kind == LIST_BLANK ||
+           (state->owners->version.kind == LIST_BLANK || MUTANT(UNLISTED_RECORDS_ACCEPTED) ||
             (entry != NULL && entry->kind != MISSING_LEFT && entry->owns_keys));
 }

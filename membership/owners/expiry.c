@@ -2,6 +2,7 @@
 #include "membership/owners/expiry.h"
 #include "base/hash.h"
 #include "base/min_max.h"
+#include "base/mutant.h"
 
 /* The entry of a replaced owner corrects the peers that still count it (corrections.h), so it stays
  * for long enough to reach them, however old the death is. */
@@ -14,7 +15,7 @@ static uint64_t time_left_ns(const struct node_state *state, uint64_t since_ns, 
 bool expiry_forgets(struct owner_list *list, const struct node_state *state,
                     const struct missing_member *member) {
     const uint64_t limit_ns = node_state_forget_dead_ns(state);
-    if (limit_ns == 0 || member->kind == MISSING_LEFT ||
+    if (limit_ns == 0 || member->kind == MISSING_LEFT || MUTANT(NEVER_FORGETS) ||
         time_left_ns(state, member->since_ns, limit_ns) > 0) {
         return false;
     }
@@ -47,14 +48,16 @@ static uint64_t expire(struct owner_list *list, struct node_state *state,
         const uint64_t limit_ns = node_state_forget_dead_ns(state);
         return limit_ns != 0 ? time_left_ns(state, entry->since_ns, limit_ns) : TIME_NEVER;
     }
-    if (settings->dead_warning_ns == 0) {
+    if (settings->dead_warning_ns == 0 || MUTANT(UNCOUNTED_ENTRIES_KEPT)) {
         return TIME_NEVER;
     }
     const uint64_t shown_ns =
         max_of(max_of(settings->dead_warning_ns, settings->tombstone_ns), settings->dead_shown_ns);
     const uint64_t left_ns = max_of(
         time_left_ns(state, entry->since_ns, shown_ns),
-        time_left_ns(state, entry->noted_ns, CORRECTING_PERIODS * settings->probe_period_ns));
+        MUTANT(REPLACEMENT_EXPIRES_UNSENT)
+            ? 0
+            : time_left_ns(state, entry->noted_ns, CORRECTING_PERIODS * settings->probe_period_ns));
     if (left_ns == 0) {
         owner_list_drop(list, state, entry, "its warning has ended");
     }

@@ -264,7 +264,7 @@ static void follow_status(struct owner_list *list, struct node_state *state,
         if (entry != NULL && entry->id.generation <= record->held_generation) {
             remove_departed(list, state, entry, change->is_evicted);
         } else if (entry == NULL && change->before_status < HENGE_DEAD && flags->is_confirmed &&
-                   !change->is_evicted) {
+                   !change->is_evicted && !MUTANT(LEAVE_TAKES_VOTE)) {
             add_from_table(list, state, change, MISSING_LEFT);
             owner_list_propose(list, state);
         }

@@ -44,7 +44,7 @@ static struct missing_member entry_of(const struct node_state *state,
  * only have lacked its record. */
 static bool regains_weight(const struct node_state *state, const struct missing_member *own,
                            const struct missing_member *peer) {
-    if (!own->is_replaced) {
+    if (!own->is_replaced || MUTANT(REPLACED_OWNER_REGAINS_WEIGHT)) {
         return true;
     }
     return peer->is_replaced && node_state_keeps_dead_owners(state) &&
@@ -80,7 +80,7 @@ static void merge_known(const struct list_merge *merge, struct missing_member *e
 /* An owner is awaited only because a saved list has it, so any other word on it is better. */
 static bool is_outdated(const struct missing_member *entry, const struct missing_member *other) {
     return entry->kind == MISSING_AWAITED && other->kind != MISSING_AWAITED &&
-           entry->id.generation <= other->id.generation;
+           entry->id.generation <= other->id.generation && !MUTANT(AWAITED_OWNER_PREVAILS);
 }
 
 static bool merge_missing(const struct list_merge *merge, const struct wire_owner *item) {
@@ -100,7 +100,8 @@ static bool merge_missing(const struct list_merge *merge, const struct wire_owne
     }
     /* The partition must heal even if all nodes that have seen the member have restarted. */
     if (peer.kind != MISSING_LEFT && !is_in_table &&
-        item->age_ms * NS_PER_MS < state->settings.tombstone_ns) {
+        item->age_ms * NS_PER_MS < state->settings.tombstone_ns &&
+        !MUTANT(LISTED_OWNERS_NOT_SOUGHT)) {
         merge->host->seek(merge->host->context,
                           &(struct former_peer){item->name_hash, item->address});
     }
@@ -118,7 +119,8 @@ static bool was_dropped(const struct owner_list *list, const struct missing_memb
         return false;
     }
     const bool is_recent = list->version.kind == LIST_CONFIRMED && !entry->is_inherited &&
-                           entry->id.generation > list->version.confirmed_ms;
+                           entry->id.generation > list->version.confirmed_ms &&
+                           !MUTANT(RECENT_OWNERS_DROPPED);
     return (entry->is_confirmed && !is_recent) || list->version.kind == LIST_BLANK ||
            MUTANT(NEWCOMERS_DROPPED);
 }
@@ -175,7 +177,7 @@ bool list_merge(const struct list_merge *merge) {
     bool is_complete = true;
     while (wire_owner_get(&items, &item)) {
         const bool is_missing = item.kind == OWNER_DEAD || item.kind == OWNER_LEFT;
-        if (item.kind == OWNER_EVICTED) {
+        if (item.kind == OWNER_EVICTED && !MUTANT(EVICTIONS_NOT_UNITED)) {
             merge_eviction(merge, &item);
         } else if (is_missing && merge->rank != RANK_OBSOLETE) {
             is_complete &=
@@ -196,7 +198,7 @@ bool list_merge(const struct list_merge *merge) {
             grant_votes(merge, &listed);
         }
         /* The peer has already counted the owners that are new only to this node. */
-        if (merge->votes == VOTES_COPIED) {
+        if (merge->votes == VOTES_COPIED && !MUTANT(SUBSTITUTES_SURVIVE_COPY)) {
             replacements_reset(merge->replacements, merge->state);
         }
     }

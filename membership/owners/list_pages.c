@@ -1,5 +1,6 @@
 /* list_pages.c - see list_pages.h. */
 #include "membership/owners/list_pages.h"
+#include "base/mutant.h"
 #include "membership/owners/versions.h"
 #include <string.h>
 
@@ -47,7 +48,8 @@ static bool put_newcomers(const struct node_state *state, uint64_t requester, ui
 static bool is_passed_on(const struct missing_member *entry, const struct wire_owners *request,
                          uint32_t age_ms) {
     /* Release 0.6 would take an awaited owner for dead, and never correct that. */
-    if (!request->has_summary && (entry->kind == MISSING_AWAITED || age_ms < request->age_min_ms)) {
+    const bool is_awaited = entry->kind == MISSING_AWAITED && !MUTANT(AWAITED_SENT_TO_OLDER);
+    if (!request->has_summary && (is_awaited || age_ms < request->age_min_ms)) {
         return false;
     }
     return missing_is_shared(entry);

@@ -73,18 +73,13 @@ static bool awaits_first_side(const struct owners *owners) {
            owners->side.cluster.quorum_check.open != NULL;
 }
 
-/* The majority of a few voters means nothing once they have met a larger cluster. */
-uint64_t majority_since(struct owners *owners) {
-    const struct owner_list *list = &owners->list;
+uint64_t majority_since(const struct owners *owners) {
     const struct side_history *history = &owners->side.history;
-    if (history->current != SIDE_MAJORITY ||
-        list->groups[GROUP_VOTERS].alive <= owner_list_newcomers(list)) {
-        owners->outnumbered_ns = owners->state->now_ns;
+    if (history->current != SIDE_MAJORITY) {
         return TIME_NEVER;
     }
-    /* A pause or an absence shows afterward that the majority was lost. */
-    return time_later(owners->outnumbered_ns,
-                      time_later(history->lacked_majority_ns, owners->met_ns));
+    /* A pause, an absence or a rejoin shows afterward that the majority was lost. */
+    return time_later(history->lacked_majority_ns, time_later(owners->met_ns, owners->rejoined_ns));
 }
 
 void majority_follow(struct owners *owners) {
@@ -125,7 +120,8 @@ static bool is_confirmation_urgent(const struct owners *owners) {
     const uint32_t changes =
         owner_list_newcomers(&owners->list) + replacements_pending(&owners->replacements);
     return voters <= min_of(VOTERS_PER_CHANGE * changes, (uint32_t)QUORUM_CHECK_SAMPLE) &&
-           own_side_among_voters(&owners->side, owners->state) == SIDE_MAJORITY;
+           own_side_among_voters(&owners->side, owners->state) == SIDE_MAJORITY &&
+           !MUTANT(CONFIRMATION_NEVER_URGENT);
 }
 
 /* Runs once per period while anything is pending. */
@@ -134,7 +130,7 @@ static void review_list(struct owners *owners) {
     if (own_side_among_voters(&owners->side, state) == SIDE_MAJORITY ||
         MUTANT(REPLACED_IN_MINORITY)) {
         confirm(owners, state->now_ns - min_of(state->now_ns, confirmation_ns(state)));
-    } else if (replacements_are_complete(state)) {
+    } else if (replacements_are_complete(state) && !MUTANT(NEVER_STARTS_OVER)) {
         replacements_start_over(&owners->replacements, &owners->list, state);
         confirm(owners, state->now_ns);
     }
@@ -166,11 +162,12 @@ void majority_step(struct owners *owners, uint64_t watermark_ns, const struct wi
     if (review_deadline(owners) <= state->now_ns) {
         review_list(owners);
     }
-    if (awaits_first_side(owners)) {
+    if (awaits_first_side(owners) && !MUTANT(FIRST_SIDE_NOT_AWAITED)) {
         own_side_presume_minority(side);
     }
     own_side_update(side, state);
-    if (founding_deadline(owners) <= state->now_ns) {
+    if (founding_deadline(owners) <= state->now_ns ||
+        (owners->phase == PHASE_FETCHING && MUTANT(FOUNDED_IMMEDIATELY))) {
         found_cluster(owners);
     }
     majority_follow(owners);

@@ -1,6 +1,7 @@
 /* older_lists.c - see older_lists.h. */
 #include "membership/owners/older_lists.h"
 #include "base/min_max.h"
+#include "base/mutant.h"
 #include "membership/owners/corrections.h"
 #include "membership/state/record_marks.h"
 
@@ -43,7 +44,8 @@ struct list_summary older_list_summary(const struct node_state *state,
     const struct wire_owners *page = &fetched->header;
     const struct owner_list *list = state->owners;
     const enum list_kind unsettled = page->voters == 0 ? LIST_BLANK : LIST_UNDATED;
-    const bool supersedes = page->is_settled && list->version.kind <= LIST_UNDATED;
+    const bool supersedes =
+        page->is_settled && list->version.kind <= LIST_UNDATED && !MUTANT(OLDER_LIST_UNITED);
     return (struct list_summary){
         .version = {.lineage = supersedes ? min_of(generation, list->version.lineage) : generation,
                     .kind = (uint8_t)(page->is_settled ? LIST_CONFIRMED : unsettled)},
@@ -73,7 +75,7 @@ void departure_query_send(struct node_state *state, uint32_t slot, uint32_t *ind
         }
     }
     *index = entry == NULL ? 0 : *index;
-    if (count == 0) {
+    if (count == 0 || MUTANT(DEPARTURES_NOT_QUERIED)) {
         return;
     }
     struct bytes_writer writer = message_begin(state, MESSAGE_DEPARTURE_QUERY);

@@ -10,12 +10,20 @@
 
 struct kept_owners {
     uint32_t count;
-    uint32_t vacant;    /* those without a substitute */
-    uint64_t oldest_ns; /* the age of the first death */
+    uint32_t vacant;       /* those without a substitute */
+    uint64_t oldest_ns;    /* the age of the first death */
+    uint64_t inherited_ns; /* when this node last learned of one that it has not seen alive */
 };
 
 static uint64_t age_of(const struct node_state *state, uint32_t slot) {
     return table_status_age_ns(&state->table, slot, state->now_ns);
+}
+
+/* This node cannot know whether the cluster that has lost this owner has had a majority since. */
+static uint64_t inherited_ns(const struct node_state *state, uint32_t slot) {
+    const struct missing_member *entry =
+        missing_find(&state->owners->missing, member_at(state, slot)->record->name_hash);
+    return entry->is_inherited && !MUTANT(INHERITED_OWNER_REMOVED) ? entry->noted_ns : 0;
 }
 
 static struct kept_owners count_kept(const struct node_state *state) {
@@ -23,12 +31,15 @@ static struct kept_owners count_kept(const struct node_state *state) {
     for (uint32_t index = 0, slot; (slot = dead_owners_next(state, &index)) != NO_SLOT;) {
         if (!member_at(state, slot)->is_removed) {
             kept.count++;
-            kept.vacant += !dead_owner_is_replaced(state, slot);
+            kept.vacant +=
+                !dead_owner_is_replaced(state, slot) || MUTANT(REPLACED_OWNERS_ARE_OUTAGE);
             kept.oldest_ns = max_of(kept.oldest_ns, age_of(state, slot));
+            kept.inherited_ns = max_of(kept.inherited_ns, inherited_ns(state, slot));
         }
     }
     /* Release 0.6 can confirm substitutes in a minority, so its stricter bound applies. */
-    if (kept.vacant < kept.count && has_older_members(state)) {
+    if (kept.vacant < kept.count && has_older_members(state) &&
+        !MUTANT(OLDER_SUBSTITUTES_TRUSTED)) {
         kept.vacant = kept.count;
     }
     return kept;
@@ -64,7 +75,7 @@ static void carry_out(struct owner_removals *removals, struct node_state *state,
     if (members == removals->planned || !removal_plan_create(&plan, state)) {
         return;
     }
-    may_remove = may_remove && !awaits_same_fault(state, &plan);
+    may_remove = may_remove && (!awaits_same_fault(state, &plan) || MUTANT(REMOVALS_NOT_BATCHED));
     bool is_final = true;
     removals->limit = REMOVAL_ALLOWED;
     for (uint32_t i = 0; i < plan.count; i++) {
@@ -111,11 +122,12 @@ void owner_removals_step(struct owner_removals *removals, struct node_state *sta
     } else if (is_outage && !MUTANT(REMOVED_IN_MINORITY)) {
         withhold(removals, REMOVAL_TOO_MANY_DOWN);
     } else {
+        const uint64_t since_ns =
+            max_of(max_of(majority_ns, removals->outage_ns), kept.inherited_ns);
         /* A router may reach both sides of a partition, and suspects may be part of an outage. */
-        const bool may_remove =
-            state->now_ns - max_of(majority_ns, removals->outage_ns) >= delay_ns &&
-            state->table.slots[0].owns_keys &&
-            !are_too_many_down(kept.vacant + live.suspect, owners);
+        const bool may_remove = state->now_ns - since_ns >= delay_ns &&
+                                (state->table.slots[0].owns_keys || MUTANT(REMOVED_BY_ROUTER)) &&
+                                !are_too_many_down(kept.vacant + live.suspect, owners);
         const bool is_forced = MUTANT(REMOVED_IN_MINORITY) || MUTANT(REMOVALS_UNBOUNDED);
         carry_out(removals, state, may_remove || is_forced, remove, context);
     }

@@ -4,7 +4,7 @@
  * gossiped like it. No ring depends on a timer, so it does not matter when a node learned of a
  * death. Any owner may start a removal, once all of these have held for the whole removal delay:
  *
- *   - the member has been dead,
+ *   - the member has been dead, and on this node's list,
  *   - this node has had a majority, and
  *   - at most a quarter of the ring's owners have been dead, not counting replaced ones.
  *

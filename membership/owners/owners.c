@@ -1,6 +1,7 @@
 /* owners.c - see owners.h. */
 #include "membership/owners/owners.h"
 #include "base/min_max.h"
+#include "base/mutant.h"
 #include "membership/owners/older_lists.h"
 #include "membership/owners/owners_internal.h"
 
@@ -17,7 +18,7 @@ static bool may_be_substitute(const struct owners *owners, const struct member_c
     const struct node_state *state = owners->state;
     const uint64_t name_hash = member_at(state, change->slot)->record->name_hash;
     const struct missing_member *entry = missing_find(&owners->list.missing, name_hash);
-    if (owners->phase != PHASE_INFORMED) {
+    if (owners->phase != PHASE_INFORMED && !MUTANT(SUBSTITUTES_WHILE_FETCHING)) {
         return false;
     }
     return entry != NULL ? entry->owns_keys && !entry->is_confirmed && !entry->is_replaced
@@ -85,7 +86,8 @@ void owners_destroy(struct owners *owners) {
 static bool meets_cluster(const struct owners *owners, const struct owners_context *context) {
     return owners->phase == PHASE_ALONE
                ? context->has_met_members
-               : owners->phase == PHASE_INFORMED && owners->list.is_forming;
+               : owners->phase == PHASE_INFORMED && owners->list.is_forming &&
+                     !MUTANT(ROUTERS_FOUND_CLUSTER);
 }
 
 void owners_step(struct owners *owners, const struct owners_context *context) {
@@ -152,6 +154,9 @@ void owners_healed(struct owners *owners) {
 void owners_paused(struct owners *owners, uint64_t pause_ns) {
     struct list_version *version = &owners->list.version;
     const uint64_t now_ms = node_state_wall_ms(owners->state);
+    if (MUTANT(PAUSE_DOES_NOT_AGE)) {
+        return;
+    }
     version->confirmed_ms =
         min_of(version->confirmed_ms, now_ms - min_of(now_ms, pause_ns / NS_PER_MS));
     owners->list.current_ns = TIME_NEVER;
@@ -167,7 +172,9 @@ void owners_were_absent(struct owners *owners, uint64_t delay_ns) {
 
 /* Its table is out of date, so the members that are dead in it may long be back. */
 void owners_rejoined(struct owners *owners) {
-    owners->outnumbered_ns = owners->state->now_ns;
+    if (!MUTANT(REJOIN_KEEPS_MAJORITY)) {
+        owners->rejoined_ns = owners->state->now_ns;
+    }
     owners->list.current_ns = TIME_NEVER;
     repair_start(owners, 0);
 }

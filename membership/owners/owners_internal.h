@@ -54,12 +54,12 @@ struct owners {
     struct saved_votes *saved; /* NULL once this node is informed */
     bool has_saved_ring;       /* its version also covers the members that are restored with it */
     enum phase phase;
-    bool knows_side;         /* a peer that can tell has answered */
-    uint64_t waiting_ns;     /* when one last did, or else when the fetching began */
-    uint64_t met_ns;         /* when this node met its cluster or was last absent, or TIME_NEVER */
-    uint64_t review_ns;      /* the earliest time for the next review of the list */
-    uint64_t outnumbered_ns; /* the last step without a majority */
-    uint64_t informed_ns;    /* when the fetching last ended */
+    bool knows_side;      /* a peer that can tell has answered */
+    uint64_t waiting_ns;  /* when one last did, or else when the fetching began */
+    uint64_t met_ns;      /* when this node met its cluster or was last absent, or TIME_NEVER */
+    uint64_t review_ns;   /* the earliest time for the next review of the list */
+    uint64_t rejoined_ns; /* when this node last joined again after a leave or an eviction */
+    uint64_t informed_ns; /* when the fetching last ended */
 };
 
 /* repair.c */
@@ -84,7 +84,7 @@ void majority_answered(struct owners *owners, const struct wire_owners *page,
 /* See owners_are_settling. */
 bool majority_is_settling(const struct owners *owners);
 /* Returns since when this node has had a majority, or TIME_NEVER. */
-uint64_t majority_since(struct owners *owners);
+uint64_t majority_since(const struct owners *owners);
 /* Brings the list's version up to date. */
 void majority_follow(struct owners *owners);
 void majority_step(struct owners *owners, uint64_t watermark_ns, const struct wire_claim *claim);

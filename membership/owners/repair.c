@@ -99,7 +99,7 @@ static void compare_with_older(struct owners *owners, uint32_t slot) {
     if (node_state_keeps_dead_owners(state)) {
         comparison_ask(owners->host.comparison, state, slot);
     }
-    if (needs_older_list(owners)) {
+    if (needs_older_list(owners) && !MUTANT(OLDER_LIST_NOT_FETCHED)) {
         list_fetch_start(&owners->repair.fetch, state, slot, false);
     }
 }
@@ -160,14 +160,16 @@ void repair_step(struct owners *owners) {
 /* Guessed votes, and the owners that came with them, are no reason to change a real list. */
 static enum list_rank rank_of(const struct owners *owners, const struct list_summary *peer,
                               const struct list_summary *own) {
-    return peer->is_forming && !own->is_forming ? RANK_OBSOLETE
-                                                : list_rank_of(peer, own, margin_ms(owners->state));
+    return peer->is_forming && !own->is_forming && !MUTANT(GUESSED_LIST_COUNTS)
+               ? RANK_OBSOLETE
+               : list_rank_of(peer, own, margin_ms(owners->state));
 }
 
 /* A node that knows of a better list fetches it, as if it had just started. Its own then cannot
  * become current, and the members that are new to it are no substitutes. */
 static void note_rank(struct owners *owners, enum list_rank rank) {
-    if (rank >= RANK_SENIOR && owners->phase == PHASE_INFORMED) {
+    if (rank >= RANK_SENIOR && owners->phase == PHASE_INFORMED &&
+        !MUTANT(BETTER_LIST_NOT_AWAITED)) {
         majority_fetch(owners);
         repair_hurry(owners);
     }
@@ -215,7 +217,7 @@ static struct list_summary summary_of(const struct owners *owners,
     const struct repair *repair = &owners->repair;
     struct list_summary summary =
         older_list_summary(owners->state, fetched, incoming->header.source_generation);
-    if (repair->older.peer == fetched->sender) {
+    if (repair->older.peer == fetched->sender && !MUTANT(OLDER_DATES_IGNORED)) {
         older_list_date(owners->state, repair->older.age, &summary);
         summary.records = repair->older.records;
         summary.keeps_records = true;
@@ -228,7 +230,7 @@ static struct list_summary summary_of(const struct owners *owners,
  * no voters here, and do not know all owners. */
 static bool shares_votes(const struct owners *owners, const struct fetched_list *fetched,
                          enum list_rank rank) {
-    if (fetched->header.has_summary) {
+    if (fetched->header.has_summary || MUTANT(OLDER_VOTES_BY_RANK)) {
         return rank == RANK_EQUAL;
     }
     const uint32_t slot = table_find(&owners->state->table, fetched->sender);
@@ -241,16 +243,16 @@ static bool shares_votes(const struct owners *owners, const struct fetched_list 
 static bool merge_list(struct owners *owners, const struct fetched_list *fetched,
                        const struct list_summary *peer, enum list_rank rank,
                        const struct incoming_message *incoming) {
-    struct list_merge merge = {.list = &owners->list,
-                               .replacements = &owners->replacements,
-                               .state = owners->state,
-                               .host = &owners->host,
-                               .incoming = incoming,
-                               .items = fetched->items,
-                               .rank = rank,
-                               .is_comparable = peer->live == owners->list.live_digest &&
-                                                fetched->is_stable &&
-                                                !fetched->header.omits_newcomers};
+    struct list_merge merge = {
+        .list = &owners->list,
+        .replacements = &owners->replacements,
+        .state = owners->state,
+        .host = &owners->host,
+        .incoming = incoming,
+        .items = fetched->items,
+        .rank = rank,
+        .is_comparable = (peer->live == owners->list.live_digest || MUTANT(ANY_LIST_COMPARABLE)) &&
+                         fetched->is_stable && !fetched->header.omits_newcomers};
     if (rank >= RANK_SENIOR || (rank != RANK_OBSOLETE && owners->list.is_forming)) {
         merge.votes = MUTANT(VOTES_ALWAYS_UNITED) ? VOTES_UNITED : VOTES_COPIED;
     } else if (shares_votes(owners, fetched, rank)) {

@@ -37,7 +37,8 @@ static struct role_succession *find_role(const struct replacements *replacements
 }
 
 static bool is_spare_recent(const struct role_succession *role, const struct node_state *state) {
-    return role->spare_slot != 0 && state->now_ns - role->spare_ns <= OVERLAP_MAX_NS;
+    return role->spare_slot != 0 &&
+           (state->now_ns - role->spare_ns <= OVERLAP_MAX_NS || MUTANT(SPARE_NEVER_EXPIRES));
 }
 
 /* Returns NULL if out of memory, in which case the dead owner keeps counting. */
@@ -75,7 +76,8 @@ static bool is_vacancy(const struct missing_member *entry) {
 
 /* A saved list may not name the roles. Any substitute then replaces its members. */
 static bool is_vacancy_in(const struct missing_member *entry, const struct role_succession *role) {
-    return is_vacancy(entry) && (entry->role_hash == role->role_hash || entry->role_hash == 0);
+    return is_vacancy(entry) && (entry->role_hash == role->role_hash || entry->role_hash == 0 ||
+                                 MUTANT(REPLACED_ACROSS_ROLES));
 }
 
 /* Stops counting at `max`. */
@@ -105,19 +107,22 @@ static void note_arrival(struct role_succession *role, const struct node_state *
 static void note_death(struct role_succession *role, struct owner_list *list,
                        struct node_state *state, uint32_t slot) {
     /* A spare that is lost along with an owner replaces nothing, whichever dies first. */
-    if (slot == role->spare_slot) {
+    if (slot == role->spare_slot && !MUTANT(DEAD_SPARE_REPLACES)) {
         role->substitutes -= role->spare_generation == 0 && role->substitutes > 0;
         drop_spare(role);
         return;
     }
     /* Neither does a substitute that dies before it is confirmed, unless it returns. */
-    if (!state->table.slots[slot].is_confirmed && role->substitutes > 0) {
+    if (!state->table.slots[slot].is_confirmed && role->substitutes > 0 &&
+        !MUTANT(DEAD_SUBSTITUTE_REPLACES)) {
         role->substitutes--;
         return;
     }
     const struct record *record = member_at(state, slot)->record;
-    const bool has_spare = role->spare_generation >= record->generation + SENIORITY_MIN_MS &&
-                           is_spare_recent(role, state);
+    const bool has_spare =
+        role->spare_generation >=
+            record->generation + (MUTANT(PEERS_REPLACE_EACH_OTHER) ? 0 : SENIORITY_MIN_MS) &&
+        is_spare_recent(role, state);
     if (has_spare || MUTANT(REPLACED_WITHOUT_SUCCESSOR)) {
         role->substitutes++;
         role->spare_generation = 0;
@@ -267,7 +272,8 @@ bool replacements_are_complete(const struct node_state *state) {
         if (!entry->is_confirmed || entry->is_inherited) {
             continue;
         }
-        if (state->now_ns - entry->since_ns < REBOOT_PERIODS * state->settings.probe_period_ns) {
+        if (state->now_ns - entry->since_ns < REBOOT_PERIODS * state->settings.probe_period_ns &&
+            !MUTANT(STARTS_OVER_DURING_REBOOT)) {
             return false;
         }
         survivors++;

@@ -96,7 +96,8 @@ static void restore_version(struct owners *owners, struct list_version version) 
     struct node_state *state = owners->state;
     struct owner_list *list = &owners->list;
     /* A time in the future means that the clock is wrong, so the list's age is unknown. */
-    if (version.kind == LIST_BLANK || version.confirmed_ms > node_state_wall_ms(state)) {
+    if (version.kind == LIST_BLANK ||
+        (version.confirmed_ms > node_state_wall_ms(state) && !MUTANT(FUTURE_DATE_TRUSTED))) {
         version = (struct list_version){.lineage = version.lineage, .kind = LIST_UNDATED};
     }
     list->version = version;
@@ -137,7 +138,8 @@ bool owners_restore_missing(struct owners *owners, const struct missing_member *
     struct missing_member completed = *member;
     const uint64_t digest = list->missing_digest;
     /* An owner that the votes lack has joined since they were saved. */
-    if (has_votes(owners) && !saved_votes_complete(owners->saved, &completed)) {
+    if (has_votes(owners) && !saved_votes_complete(owners->saved, &completed) &&
+        !MUTANT(UNSAVED_OWNER_VOTES)) {
         completed.is_confirmed = false;
     }
     if (!owner_list_add(list, owners->state, &completed, "the saved list has it")) {
@@ -239,7 +241,8 @@ enum henge_status owners_restore(struct owners *owners, const struct saved_owner
     }
     /* The parts are stored separately, so a crash or an earlier release may have changed just
      * one. */
-    if (has_votes(owners) && owners->saved->ring_hash != hash64(saved->bytes, saved->ring_size)) {
+    if (has_votes(owners) && owners->saved->ring_hash != hash64(saved->bytes, saved->ring_size) &&
+        !MUTANT(STALE_VOTES_RESTORED)) {
         saved_votes_release(&owners->saved, state);
     }
     if (saved->ring_size == 0 || !node_state_keeps_dead_owners(state)) {

@@ -6,8 +6,9 @@ static bool have_one_lineage(const struct list_version *left, const struct list_
                              uint64_t margin_ms) {
     const uint64_t apart_ms = left->lineage > right->lineage ? left->lineage - right->lineage
                                                              : right->lineage - left->lineage;
-    return apart_ms <= (left->is_approximate || right->is_approximate ? margin_ms : 0) ||
-           MUTANT(LINEAGE_IGNORED);
+    const bool is_approximate =
+        (left->is_approximate || right->is_approximate) && !MUTANT(OLDER_LINEAGE_EXACT);
+    return apart_ms <= (is_approximate ? margin_ms : 0) || MUTANT(LINEAGE_IGNORED);
 }
 
 /* A node never adopts forgetting that its own settings forbid. */
@@ -38,11 +39,13 @@ static bool supersedes(const struct list_summary *list, const struct list_summar
     /* A young cluster that is a minority of a saved list may be a few of its nodes, wiped. */
     if (other_version->kind == LIST_UNDATED) {
         return list->age_ms == 0 && !MUTANT(UNDATED_LIST_UNITED) &&
-               (version->lineage <= other_version->lineage || other->has_majority);
+               (version->lineage <= other_version->lineage || other->has_majority ||
+                MUTANT(UNDATED_LIST_YIELDS_TO_ANY));
     }
     const bool is_later =
         other_version->kind == LIST_UNCONFIRMED ||
-        (other->age_ms > list->age_ms && other->age_ms - list->age_ms > margin_ms);
+        (other->age_ms > list->age_ms &&
+         (other->age_ms - list->age_ms > margin_ms || MUTANT(AGES_WITHOUT_MARGIN)));
     return is_later && have_one_lineage(version, other_version, margin_ms) &&
            !has_branched(list, other, margin_ms) && !MUTANT(OUTDATED_LIST_UNITED);
 }
@@ -61,9 +64,10 @@ enum list_rank list_rank_of(const struct list_summary *peer, const struct list_s
                                                     : RANK_EQUAL;
     }
     const bool is_confirmed = peer->version.kind == LIST_CONFIRMED;
-    const bool is_senior = is_confirmed != (own->version.kind == LIST_CONFIRMED)
-                               ? is_confirmed
-                               : peer->version.lineage < own->version.lineage;
+    const bool is_senior =
+        is_confirmed != (own->version.kind == LIST_CONFIRMED) && !MUTANT(UNCONFIRMED_CLUSTER_SENIOR)
+            ? is_confirmed
+            : peer->version.lineage < own->version.lineage;
     return is_senior ? RANK_SENIOR : RANK_JUNIOR;
 }
 
