@@ -58,6 +58,16 @@ henge_test_program(mixed_cluster mixed/library.c mixed/member.c mixed/mixed_clus
 target_link_libraries(mixed_cluster PRIVATE sim_runs simulation ${CMAKE_DL_LIBS})
 add_dependencies(mixed_cluster henge_shared henge_sim)
 
+# Lists of owners next to 0.6.0, whose exchange differs from today's.
+henge_test_program(test_mixed_lists mixed/fleet.c mixed/test_mixed_lists.c
+    ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c)
+henge_link_mutants(test_mixed_lists runtime node membership)
+target_compile_definitions(test_mixed_lists PRIVATE HENGE_MUTANTS=1)
+target_link_libraries(test_mixed_lists PRIVATE simulation PkgConfig::CRITERION ${CMAKE_DL_LIBS})
+set_target_properties(test_mixed_lists PROPERTIES EXCLUDE_FROM_ALL ON)
+henge_compat_tests(lists lists.sh FIRST 063dab0 LAST 063dab0 NEEDS test_mixed_lists
+    ARGUMENTS $<TARGET_FILE:test_mixed_lists>)
+
 # Every new release gets these tests.
 henge_compat_tests(build released FIRST 55b2cf1)
 henge_compat_tests(programs programs.sh FIRST 55b2cf1 NEEDS henge_admin_shared)

@@ -121,8 +121,8 @@ uint64_t hosts_now_ms(void) {
 }
 
 static uint64_t wall_ms(void *context) {
-    (void)context;
-    return UINT64_C(1700000000000) + hosts_now_ms();
+    const struct host *host = context;
+    return UINT64_C(1700000000000) + hosts_now_ms() + (uint64_t)host->clock_error_ms;
 }
 
 void hosts_run(uint64_t ms) {
@@ -201,7 +201,7 @@ enum henge_status host_start(int number) {
     adapter.connect = routed_connect;
     adapter.write = tapped_write;
     const struct henge_clock clock = {
-        .size_bytes = sizeof(clock), .wall_ms = wall_ms, .is_simulated = true};
+        .size_bytes = sizeof(clock), .context = host, .wall_ms = wall_ms, .is_simulated = true};
     const struct henge_runtime_options options = {.size_bytes = sizeof(options),
                                                   .clock = &clock,
                                                   .log = host->log,

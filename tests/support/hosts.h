@@ -20,6 +20,7 @@ struct host {
         config; /* of its next start; hosts_begin makes "h0", "h1", ... with key 1 */
     const struct henge_allocator *allocator;
     const struct henge_log *log;
+    int64_t clock_error_ms; /* of its wall clock */
     bool is_cut_off;
     bool has_no_streams;
     struct henge_runtime *runtime; /* NULL: it is down */

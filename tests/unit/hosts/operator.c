@@ -11,7 +11,7 @@
     for (int host = 0; host < HOSTS_MAX; host++)                                                   \
         if (((set)&HOST(host)) != 0)
 
-enum { UNREACHABLE = HOSTS_MAX - 1, LOG_BYTES = 1 << 16 };
+enum { UNREACHABLE = HOSTS_MAX - 1, LOG_BYTES = 1 << 16, POLL_MS = 50 };
 
 static struct machine {
     struct henge_log log;
@@ -20,19 +20,20 @@ static struct machine {
     size_t saved_count;
 } machines[HOSTS_MAX];
 
-static unsigned beyond_partition, suspended;
+static unsigned cut_left, cut_right, suspended;
 static char directory[32];
 
-static bool is_same_side(int from, int to) {
-    return (beyond_partition >> from & 1) == (beyond_partition >> to & 1);
+static bool is_linked(int from, int to) {
+    const unsigned ends = HOST(from) | HOST(to);
+    return (ends & cut_left) == 0 || (ends & cut_right) == 0;
 }
 
 static bool passes(struct host_datagram *datagram) {
-    return is_same_side(datagram->from, datagram->to);
+    return is_linked(datagram->from, datagram->to);
 }
 
 static int route(int from, int to) {
-    return is_same_side(from, to) ? to : UNREACHABLE;
+    return is_linked(from, to) ? to : UNREACHABLE;
 }
 
 static void keep_line(void *context, enum henge_log_level level, const char *line) {
@@ -42,11 +43,11 @@ static void keep_line(void *context, enum henge_log_level level, const char *lin
     snprintf(machine->logged + used, LOG_BYTES - used, "%s\n", line);
 }
 
-void operator_begin(void) {
-    hosts_begin(1);
+static void begin_with(uint64_t seed) {
+    hosts_begin(seed);
     hosts_tap = passes;
     hosts_stream_route = route;
-    beyond_partition = suspended = 0;
+    cut_left = cut_right = suspended = 0;
     snprintf(directory, sizeof(directory), "/tmp/henge-owners-XXXXXX");
     cr_assert_not_null(mkdtemp(directory));
     for (int i = 0; i < HOSTS_MAX; i++) {
@@ -57,6 +58,10 @@ void operator_begin(void) {
         machines[i].logged[0] = '\0';
         hosts[i].log = &machines[i].log;
     }
+}
+
+void operator_begin(void) {
+    begin_with(1);
 }
 
 static int remove_file(const char *path, const struct stat *status, int type, struct FTW *walk) {
@@ -70,6 +75,14 @@ void operator_end(void) {
     }
     hosts_end();
     (void)nftw(directory, remove_file, 4, FTW_DEPTH | FTW_PHYS);
+}
+
+void repeat(void (*scenario)(void), unsigned seeds) {
+    for (unsigned seed = 1; seed <= seeds; seed++) {
+        operator_end();
+        begin_with(seed);
+        scenario();
+    }
 }
 
 void configure(unsigned set, const char *key, const char *value) {
@@ -176,6 +189,7 @@ void crash(unsigned set) {
 
 void leave(unsigned set) {
     FOR_EACH(host, set) {
+        save_members(host);
         cr_assert_eq(henge_node_leave(hosts[host].node, HOSTS_WAIT_MS), HENGE_OK);
         host_stop(host);
     }
@@ -194,7 +208,12 @@ void deploy_twice(void) {
 /* Faults. */
 
 void partition(unsigned far_side) {
-    beyond_partition = far_side;
+    cut(far_side, ~far_side);
+}
+
+void cut(unsigned left, unsigned right) {
+    cut_left = left;
+    cut_right = right;
 }
 
 void suspend(int host) {
@@ -229,6 +248,21 @@ unsigned with_majority(void) {
     return set;
 }
 
+unsigned ring_on(int host) {
+    struct henge_reader *reader;
+    const struct henge_view *view;
+    unsigned set = 0;
+    cr_assert_eq(henge_reader_create(hosts[host].node, "test", &reader), HENGE_OK);
+    henge_reader_begin(reader, &view);
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    FOR_EACH(peer, ~0U) {
+        set |= henge_ring_slot_of(ring, hosts[peer].config.name) != HENGE_NO_SLOT ? HOST(peer) : 0;
+    }
+    henge_reader_end(reader);
+    henge_reader_destroy(reader);
+    return set;
+}
+
 static unsigned listed_on(int host, bool only_owners) {
     struct henge_down_member down[HOSTS_MAX];
     unsigned set = 0;
@@ -252,6 +286,14 @@ void expect_missing(unsigned set, unsigned missing) {
     FOR_EACH(host, set) {
         cr_assert_eq(missing_on(host), missing, "at %u s, h%d misses %#x instead of %#x",
                      (unsigned)(hosts_now_ms() / SECOND), host, missing_on(host), missing);
+    }
+}
+
+void expect_majority_for(uint64_t ms, unsigned set) {
+    for (uint64_t passed_ms = 0; passed_ms < ms; passed_ms += POLL_MS) {
+        cr_assert_eq(with_majority(), set, "after %u ms, %#x have a majority instead of %#x",
+                     (unsigned)passed_ms, with_majority(), set);
+        run(POLL_MS);
     }
 }
 

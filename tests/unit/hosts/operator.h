@@ -12,6 +12,8 @@
 
 void operator_begin(void);
 void operator_end(void);
+/* Runs a scenario whose outcome depends on a race in a new cluster for each of several seeds. */
+void repeat(void (*scenario)(void), unsigned seeds);
 /* Sets an option for the next start of these hosts. */
 void configure(unsigned set, const char *key, const char *value);
 void use_data_dirs(void);
@@ -36,16 +38,22 @@ void leave(unsigned set);
 void deploy_twice(void);
 /* Separates these hosts from all others. 0 heals the partition. */
 void partition(unsigned far_side);
+/* Cuts the links between two sets of hosts, in place of any earlier cut. */
+void cut(unsigned left, unsigned right);
 void suspend(int host);
 void resume(int host);
 
 unsigned running(void);
 unsigned with_majority(void);
+/* The members of the current ring of this host. */
+unsigned ring_on(int host);
 /* The dead members that this host lists, and those of them that count as owners. */
 unsigned down_on(int host);
 unsigned missing_on(int host);
 /* Every host of the set misses exactly these owners. */
 void expect_missing(unsigned set, unsigned missing);
+/* Exactly these hosts have a majority, at every moment of the next `ms`. */
+void expect_majority_for(uint64_t ms, unsigned set);
 bool has_logged(int host, const char *text);
 
 #endif

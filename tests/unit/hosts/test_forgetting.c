@@ -90,3 +90,14 @@ Test(forgetting, a_dead_router_expires_but_a_dead_server_does_not) {
         cr_assert_eq(down_on(host), HOST(3));
     }
 }
+
+/* h0 has saved h3 as a live member, and learns from its peers when it died. */
+Test(forgetting, is_not_delayed_by_a_restart) {
+    configure(~0U, "ring.forget_dead_ms", "10m");
+    form(HOSTS(0, 3));
+    crash(HOST(0) | HOST(3));
+    run(8 * MINUTE);
+    restart(HOST(0), 1);
+    run(3 * MINUTE);
+    expect_missing(running(), 0);
+}

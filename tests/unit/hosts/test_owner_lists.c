@@ -233,3 +233,93 @@ Test(owner_lists, a_cluster_that_is_forming_keeps_its_majority_through_crashes) 
         cr_assert_eq(with_majority(), HOSTS(0, 5), "after %d ms", 100 * poll);
     }
 }
+
+Test(owner_lists, a_voter_that_leaves_a_minority_gets_its_vote_back) {
+    form(HOSTS(0, 4));
+    crash(HOSTS(3, 4));
+    settle();
+    leave(HOST(2));
+    settle();
+    cr_assert_eq(with_majority(), 0);
+    start(HOST(2), 0);
+    settle();
+    cr_assert_eq(with_majority(), running());
+}
+
+Test(owner_lists, a_partition_heals_after_all_nodes_have_restarted) {
+    form(HOSTS(0, 4));
+    partition(HOSTS(3, 4));
+    run(10 * MINUTE);
+    static const int seeds[] = {1, 0, 0, 4, 3};
+    for (int host = 0; host <= 4; host++) {
+        crash(HOST(host));
+        start(HOST(host), seeds[host]);
+        settle();
+    }
+    partition(0);
+    run(5 * MINUTE);
+    expect_missing(running(), 0);
+}
+
+Test(owner_lists, an_eviction_is_passed_on_by_nodes_that_did_not_see_it) {
+    form(HOSTS(0, 6));
+    crash(HOSTS(2, 6));
+    settle();
+    partition(HOST(0));
+    cr_assert_eq(henge_node_evict(hosts[1].node, "h6"), HENGE_OK);
+    run(10 * MINUTE);
+    start(HOST(7), 1);
+    settle();
+    crash(HOST(1));
+    start(HOST(8), 7);
+    run(20 * SECOND);
+    crash(HOST(7));
+    partition(0);
+    join(0, 8);
+    run(3 * MINUTE);
+    cr_assert_eq((missing_on(0) | missing_on(8)) & HOST(6), 0);
+}
+
+Test(owner_lists, a_list_ages_while_its_machine_is_suspended) {
+    form(HOSTS(0, 4));
+    suspend(0);
+    start(HOSTS(5, 6), 1);
+    settle();
+    crash(HOSTS(3, 6));
+    run(2 * MINUTE);
+    resume(0);
+    run(3 * MINUTE);
+    expect_missing(running(), HOSTS(3, 6));
+}
+
+Test(owner_lists, a_storage_server_passes_on_no_records_of_departed_members) {
+    configure(~0U, "ring.policy", "storage");
+    configure(~0U, "tombstone.hours", "1");
+    form(HOSTS(0, 3));
+    partition(HOST(0));
+    deploy_twice();
+    run(130 * MINUTE);
+    partition(0);
+    join(9, 0);
+    expect_healthy();
+}
+
+/* h0 regains a majority of its own list, but its table is too small for the others' members. */
+Test(owner_lists, an_outdated_list_does_not_become_current) {
+    configure(~0U, "tombstone.hours", "1");
+    configure(HOST(0), "members_max", "6");
+    configure(HOSTS(4, 9), "role", "web");
+    form(HOSTS(0, 3));
+    partition(HOST(0));
+    settle();
+    leave(HOST(3));
+    run(130 * MINUTE);
+    start(HOSTS(4, 9), 1);
+    settle();
+    partition(0);
+    join(0, 1);
+    settle();
+    leave(HOSTS(4, 9));
+    run(3 * MINUTE);
+    expect_missing(running(), 0);
+}

@@ -169,3 +169,64 @@ Test(saved_lists, damaged_votes_are_set_aside) {
     cr_assert_eq(access(path_of(0, "votes.unused"), F_OK), 0);
     cr_assert(has_logged(0, "h0.votes"));
 }
+
+Test(saved_lists, a_date_in_the_future_does_not_make_a_list_newer) {
+    form(HOSTS(0, 4));
+    crash(HOST(0));
+    start(HOSTS(5, 6), 1);
+    settle();
+    crash(HOSTS(1, 2) | HOSTS(5, 6));
+    run(2 * MINUTE);
+    const unsigned missing = missing_on(3);
+    hosts[0].clock_error_ms = -(int64_t)(10 * MINUTE);
+    restart(HOST(0), 3);
+    run(3 * MINUTE);
+    expect_missing(running(), missing);
+}
+
+/* A crash, or an earlier release, can leave one file as it is now and update the others. */
+static void keep_file(int host, const char *suffix) {
+    char kept[128];
+    crash(HOST(host));
+    snprintf(kept, sizeof(kept), "%s", path_of(host, "kept"));
+    cr_assert_eq(link(path_of(host, suffix), kept), 0);
+    restart(HOST(host), __builtin_ctz(running()));
+    settle();
+}
+
+static void revert_file(int host, const char *suffix) {
+    char kept[128];
+    snprintf(kept, sizeof(kept), "%s", path_of(host, "kept"));
+    cr_assert_eq(rename(kept, path_of(host, suffix)), 0);
+}
+
+Test(saved_lists, newer_votes_do_not_date_an_older_ring) {
+    use_storage_policy();
+    form(HOSTS(0, 4));
+    keep_file(0, "owners");
+    start(HOSTS(5, 6), 0);
+    settle();
+    crash(HOST(1));
+    run(30 * SECOND);
+    settle();
+    crash(running());
+    revert_file(0, "owners");
+    start(HOSTS(0, 1), 0);
+    run(3 * MINUTE);
+    expect_missing(running(), HOSTS(2, 6));
+}
+
+Test(saved_lists, an_owner_that_older_votes_lack_is_a_newcomer) {
+    form(HOSTS(0, 4));
+    crash(HOSTS(2, 4));
+    settle();
+    keep_file(0, "votes");
+    start(HOSTS(5, 8), 0);
+    settle();
+    const unsigned minority = running();
+    crash(minority);
+    revert_file(0, "votes");
+    restart(minority, 0);
+    settle();
+    cr_assert_eq(with_majority(), 0);
+}

@@ -1,0 +1,37 @@
+/* tests/compat/mixed/fleet.h - a cluster in simulated time, whose hosts run this build or the
+ * library that $RELEASED_LIBRARY names. A set of hosts has one bit for each. One thread. */
+#ifndef TESTS_COMPAT_MIXED_FLEET_H
+#define TESTS_COMPAT_MIXED_FLEET_H
+
+#include <stdint.h>
+
+#define HOST(number) (1U << (number))
+#define HOSTS(first, last) ((2U << (last)) - (1U << (first)))
+#define SECOND UINT64_C(1000)
+#define MINUTE (60 * SECOND)
+
+/* The hosts of `upgraded` run this build. Every host has a data_dir. */
+void fleet_begin(unsigned upgraded, uint64_t seed);
+void fleet_end(void);
+/* Sets an option for every later start. The strings must stay valid. */
+void fleet_set(const char *key, const char *value);
+void fleet_run(uint64_t ms);
+
+/* Starts each host, and lets it join through `seed`. */
+void fleet_start(unsigned set, int seed);
+/* Starts a host alone, as if it had saved the hosts of `awaited` as live members. */
+void fleet_start_awaiting(int host, unsigned awaited);
+void fleet_join(int host, int seed);
+void fleet_crash(unsigned set);
+void fleet_leave(unsigned set);
+void fleet_evict(int host, unsigned set);
+/* Hosts reach each other only on the same side. All start on side 0. */
+void fleet_move(unsigned set, int side);
+
+unsigned fleet_with_majority(void);
+/* The members of this host's current ring. */
+unsigned fleet_ring_on(int host);
+/* Every host of the set misses exactly these owners. */
+void fleet_expect_missing(unsigned set, unsigned missing);
+
+#endif

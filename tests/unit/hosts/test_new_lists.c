@@ -1,0 +1,85 @@
+/* What nodes that have no reliable list of owners yet may claim and pass on (docs/majority.md), in
+ * simulated time. CMakeLists.txt names the mutants that these cases catch. */
+#include "tests/unit/hosts/operator.h"
+#include <criterion/criterion.h>
+
+TestSuite(new_lists, .init = operator_begin, .fini = operator_end, .timeout = 240);
+
+/* Without a data_dir, a restart restores the members, but neither their votes nor a date. */
+Test(new_lists, a_young_cluster_does_not_erase_a_restored_list) {
+    form(HOSTS(0, 6));
+    crash(HOSTS(3, 6));
+    settle();
+    crash(HOSTS(0, 2));
+    form(HOSTS(1, 2));
+    restart(HOST(0), 1);
+    run(3 * MINUTE);
+    expect_missing(running(), HOSTS(3, 6));
+    cr_assert_eq(with_majority(), 0);
+}
+
+Test(new_lists, the_remains_of_an_older_cluster_take_no_votes_away) {
+    form(HOSTS(10, 14));
+    crash(HOSTS(10, 14));
+    form(HOSTS(0, 4));
+    restart(HOSTS(10, 11), 10);
+    settle();
+    join(10, 0);
+    run(3 * MINUTE);
+    expect_missing(running(), HOSTS(12, 14));
+    cr_assert_eq(with_majority(), running());
+}
+
+/* The routers have the older lineage, but without a server they can only guess the votes. */
+static void join_routers_to_minority(void) {
+    configure(HOSTS(10, 14), "weight", "0");
+    form(HOSTS(9, 14));
+    leave(HOST(9));
+    form(HOSTS(0, 4));
+    crash(HOSTS(2, 4));
+    settle();
+    start(HOSTS(5, 8), 0);
+    settle();
+    join(10, 0);
+    run(10 * SECOND);
+    expect_majority_for(40 * SECOND, 0);
+    expect_missing(running(), HOSTS(2, 4));
+}
+
+Test(new_lists, routers_that_started_first_give_a_minority_no_votes) {
+    repeat(join_routers_to_minority, 8);
+}
+
+/* Its seed suspects most owners, and dies before it has answered. */
+static void start_in_fault(void) {
+    form(HOSTS(0, 13));
+    partition(HOSTS(1, 13));
+    for (int step = 0; step < 300 && (with_majority() & HOST(0)) != 0; step++) {
+        run(50);
+    }
+    start(HOST(14), 0);
+    crash(HOST(0));
+    run(3 * SECOND);
+    expect_majority_for(10 * SECOND, HOSTS(1, 13));
+}
+
+Test(new_lists, a_node_that_starts_in_a_fault_awaits_its_side) {
+    repeat(start_in_fault, 4);
+}
+
+/* h9 asks the oldest member first, which has not heard of the other newcomers yet. */
+Test(new_lists, a_peer_that_lacks_members_grants_them_no_votes) {
+    form(HOST(0));
+    start(HOSTS(1, 4), 0);
+    settle();
+    crash(HOSTS(2, 4));
+    settle();
+    cut(HOST(0), HOST(1) | HOSTS(5, 8));
+    start(HOSTS(5, 8), 1);
+    run(SECOND);
+    start(HOST(9), 1);
+    run(SECOND);
+    cut(0, 0);
+    run(3 * MINUTE);
+    cr_assert_eq(with_majority(), 0);
+}
