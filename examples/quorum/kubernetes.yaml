@@ -70,6 +70,8 @@ spec:
             - {name: HENGE_DATA_DIR, value: /var/lib/henge}
             - {name: HENGE_CONTROL, value: /var/lib/henge/control.sock}
             - {name: HENGE_HTTP, value: "0.0.0.0:7980"}
+          lifecycle: # keeps serving until the service has stopped sending clients here
+            preStop: {exec: {command: [sleep, "3"]}}
           readinessProbe: # see check_ready in admin.c
             httpGet: {path: /readyz, port: 7980}
             periodSeconds: 2

@@ -94,14 +94,18 @@ static void pull_from_owners(struct worker *worker, const struct henge_route *ro
     }
 }
 
-/* Returns the hashes from `first` on that have the same owners. */
+/* Returns the hashes from `first` on that have the same owners, and the same pending owners. */
 static struct span rest_of_range(const struct henge_view *view, uint64_t first) {
-    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
-    struct henge_ring_range range;
-    const bool ends_before_zero =
-        henge_ring_range_at(ring, henge_ring_range_of(ring, first), &range) == HENGE_OK &&
-        range.until >= first;
-    return (struct span){first, ends_before_zero ? range.until : UINT64_MAX};
+    struct span span = {first, UINT64_MAX};
+    for (enum henge_ring_which which = HENGE_RING_CURRENT; which <= HENGE_RING_NEXT; which++) {
+        const struct henge_ring *ring = henge_view_ring(view, which);
+        struct henge_ring_range range;
+        if (henge_ring_range_at(ring, henge_ring_range_of(ring, first), &range) == HENGE_OK &&
+            range.until >= first && range.until < span.last) {
+            span.last = range.until;
+        }
+    }
+    return span;
 }
 
 /* Repairs the page that starts at the hash `first`, and returns its last hash. */

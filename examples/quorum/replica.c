@@ -10,7 +10,7 @@ static bool is_complete(const struct store *store, const struct henge_view *view
     return henge_transfers_view_has(store->transfers, view, span.first - 1, span.last);
 }
 
-/* After a restart or an absence, henge first has to find out whether this disk may still be used. */
+/* After a restart or an absence, henge first finds out whether this disk may still be used. */
 static bool is_disk_accepted(const struct store *store) {
     const enum henge_transfers_state state = henge_transfers_get_state(store->transfers);
     return state == HENGE_TRANSFERS_INCOMPLETE || state == HENGE_TRANSFERS_COMPLETE;

@@ -4,7 +4,7 @@ an acknowledged write or return a deleted key, and in the end each key has exact
 
 Usage: maintenance.py EXAMPLE [--long]
 
---long has more keys, the default probe period, and two rounds with a rollout onto empty disks."""
+--long has more keys, the default probe period, and two rounds that also include rollouts."""
 import itertools
 import json
 import os
@@ -38,16 +38,21 @@ class Member(Process):
         number = next(self.numbers)
         super().__init__(f"n{number}", f"n{number}.log", f"10.0.0.{number}")
 
-    def start(self):
+    def start(self, *flags):
         settings = SETTINGS | {
             "NAME": self.name, "BIND": f"{self.host}:7946", "DATA_DIR": self.name,
             "CONTROL": f"{self.name}.sock", "HTTP": f"{self.host}:{ADMIN_PORT}",
             "RING_REMOVAL_DELAY_MS": REMOVAL_DELAY_MS}
-        self.launch([EXAMPLE, f"{self.host}:{PORT}"],
+        self.launch([EXAMPLE, *flags, f"{self.host}:{PORT}"],
                     env=os.environ | henge_variables(settings) | {"STORE_REPAIR_INTERVAL_S": "3"})
 
     def henge(self, *words):
         return henge("-s", f"{self.name}.sock", *words)
+
+    def command(self, *words):
+        done = self.henge(*words)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
 
     def is_ready(self):
         self.check()
@@ -57,7 +62,7 @@ class Member(Process):
         until(lambda: not self.is_ready() and f"{self.name} is not ready")
 
     def owners(self):
-        ring = json.loads(self.henge("ring", "--json").stdout)
+        ring = json.loads(self.command("ring", "--json"))
         return {member["name"] for member in ring["members"]}
 
     def records(self):
@@ -85,7 +90,11 @@ def kill_one_and_restart_another(members, clients):
 
 
 def replace_disk(members, clients):
+    """Meanwhile a drain, which cannot finish while an owner is down, is cancelled."""
     members[1].kill()
+    members[0].command("drain")
+    until(lambda: members[0].is_ready() and "a draining member is ready")
+    members[0].command("activate")
     shutil.rmtree(members[1].name)
     members[1].start()
 
@@ -106,8 +115,7 @@ def add_member(members, clients):
 
 def drain_member(members, clients):
     drained = members[-1]
-    done = drained.henge("drain")
-    assert done.returncode == 0, done.stderr
+    drained.command("drain")
     drained.await_exit()
     members.remove(drained)
 
@@ -166,6 +174,18 @@ def await_three_copies(members, clients):
           and f"{found} records instead of {wanted}", interval_s=0.5)
 
 
+def check_evicted_disk(members, clients):
+    evicted = members[-1]
+    evicted.kill()
+    members[0].command("evict", evicted.name)
+    for _ in range(2):  # the second start finds the saved refusal
+        evicted.start()
+        assert evicted.wait() == 1 and "--restored" in evicted.log().splitlines()[-1]
+    evicted.start("--restored")
+    settle(members)
+    clients.each(Client.read_all)
+
+
 def check_bad_requests(host):
     def status_of(text):
         with socket.create_connection((host, PORT)) as client:
@@ -190,18 +210,23 @@ def check_bad_requests(host):
 def main():
     members = [Member() for _ in range(5)]
     clients = Clients(8000 if IS_LONG else 400, lambda: [member.host for member in members])
-    steps = [kill_one_and_restart_another, replace_disk, add_member, drain_member, roll_out,
+    steps = [kill_one_and_restart_another, replace_disk, add_member, drain_member,
              partition_beyond_removal, restart_all]
-    for member in members:
+    for member in members[:3]:
+        member.start()
+    settle(members[:3])
+    assert "only 2 would remain" in members[0].henge("drain").stderr
+    for member in members[3:]:
         member.start()
     settle(members)
     check_bad_requests(members[0].host)
     clients.each(Client.fill)
-    for step in 2 * [*steps, roll_out_onto_empty_disks] if IS_LONG else steps:
+    for step in 2 * [*steps, roll_out, roll_out_onto_empty_disks] if IS_LONG else steps:
         with clients.load(step.__name__):
             step(members, clients)
             settle(members)
     await_three_copies(members, clients)
+    check_evicted_disk(members, clients)
     for member in members:
         member.signal(signal.SIGTERM)
     for member in members:
