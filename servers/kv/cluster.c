@@ -5,6 +5,7 @@
 #include "servers/frontend/support/log.h"
 #include "servers/frontend/support/remedy.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
@@ -19,7 +20,21 @@ enum {
     MESSAGE_BYTES_MAX = 256 * 1024 * 1024 /* fits several maximum-size records (handoff.c) */
 };
 
+static const char disk_refused[] =
+    "the cluster has gone on without this member's data, which may have keys that were deleted "
+    "since; move the data_dir aside, and start with an empty one";
+
 /* --- Ownership and timestamps --- */
+/* Every write waits for a majority of its owners, but it is durable there only with a disk. */
+bool cluster_has_quorum_writes(const struct cluster *cluster) {
+    return cluster->has_storage_policy && cluster->store.disk != NULL;
+}
+
+bool cluster_is_disk_accepted(const struct cluster *cluster) {
+    const enum henge_transfers_state state = henge_transfers_get_state(cluster->transfers);
+    return state == HENGE_TRANSFERS_INCOMPLETE || state == HENGE_TRANSFERS_COMPLETE;
+}
+
 /* With the cache policy, dead members leave the ring, so its size shows whether most of MEMBERS are
  * within reach. With the storage policy, a minority's ring never shrinks, and only henge can tell.
  * The size still matters then: processes that start on their own, without a data_dir, must not take
@@ -191,6 +206,11 @@ static void gossip_turn(struct cluster *cluster, uint64_t now) {
         cluster->is_over |=
             henge_transfers_poll(cluster->transfers, now, &cluster->transfers_ns) != HENGE_OK;
         handoff_turn(cluster);
+        if (henge_transfers_get_state(cluster->transfers) == HENGE_TRANSFERS_REFUSED) {
+            server_log(HENGE_LOG_ERROR, "%s", disk_refused);
+            cluster->is_over = cluster->has_failed = true;
+            cluster->failure = HENGE_REFUSED;
+        }
     }
     if (now >= cluster->retry_ns) {
         cluster->retry_ns = now + RETRY_NS;
@@ -239,13 +259,21 @@ void cluster_changed(struct cluster *cluster) {
 }
 
 /* A short settle_ms is safe, because members with different rings reject each other's requests. */
-static bool open_transfers(struct cluster *cluster) {
+static bool open_transfers(struct cluster *cluster, char *reason) {
     const struct henge_transfers_options options = {.size_bytes = sizeof(options),
                                                     .replicas = (uint32_t)cluster->copies,
                                                     .fetches_max = TRANSFERS_MAX,
                                                     .settle_ms = SETTLE_MS,
-                                                    .is_empty = cluster->store.state.bytes == 0};
-    return henge_transfers_create(cluster->node, &options, &cluster->transfers) == HENGE_OK;
+                                                    .is_empty = cluster->store.state.bytes == 0,
+                                                    .has_quorum_writes =
+                                                        cluster_has_quorum_writes(cluster)};
+    const enum henge_status status =
+        henge_transfers_create(cluster->node, &options, &cluster->transfers);
+    if (status == HENGE_CONFLICT) {
+        cluster->failure = HENGE_REFUSED;
+        snprintf(reason, HENGE_REASON_BYTES, "%s", disk_refused);
+    }
+    return status == HENGE_OK;
 }
 
 bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t members) {
@@ -280,7 +308,7 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
     if ((cluster->failure != HENGE_OK && cluster->failure != HENGE_TIMEOUT) ||
         henge_reader_create(cluster->node, "kv", &cluster->reader) != HENGE_OK ||
         henge_messenger_create(cluster->node, &limits, &cluster->messenger) != HENGE_OK ||
-        (gossips && !open_transfers(cluster)) ||
+        (gossips && !open_transfers(cluster, reason)) ||
         (has_topology && !managed_open(cluster, config, reason)) ||
         henge_events_subscribe(cluster->node, 1 << HENGE_NAME_CONFLICT | 1 << HENGE_EPOCH_CHANGED,
                                EVENTS_KEPT, &cluster->events) != HENGE_OK ||

@@ -88,9 +88,12 @@ void handoff_answer(struct cluster *cluster, uint32_t slot, const struct request
     struct answer answer = {.status = REJECTED};
     buffer_append(reply, &answer, sizeof(answer));
     henge_reader_begin(cluster->reader, &view);
-    if (cluster->transfers != NULL && request->rings == henge_view_rings_fingerprint(view, NULL) &&
-        slot != HENGE_NO_SLOT && size == sizeof(*request) + sizeof(*range) &&
-        range->until <= STORE_BUCKETS) {
+    if (cluster->transfers != NULL && !cluster_is_disk_accepted(cluster)) {
+        answer.status = NO_SOURCE;
+    } else if (cluster->transfers != NULL &&
+               request->rings == henge_view_rings_fingerprint(view, NULL) &&
+               slot != HENGE_NO_SLOT && size == sizeof(*request) + sizeof(*range) &&
+               range->until <= STORE_BUCKETS) {
         answer.next = digest_of(cluster, view, slot, range) == range->digest
                           ? range->until
                           : append_records(cluster, view, slot, range, reply);
@@ -107,8 +110,26 @@ static void begin(struct cluster *cluster, uint64_t rings) {
     handoff->rings = rings;
     handoff->slot = 0;
     handoff->from = handoff->asked = handoff->yes = 0;
+    memset(handoff->done, 0, sizeof(handoff->done));
     handoff->is_outdated = handoff->is_asking;
     handoff->is_waiting = true;
+}
+
+/* A pass skips members that are down or unchecked when their turn comes. With quorum writes, an
+ * arrival can make henge give up a removed member's disk, so it must not claim a skipped source. */
+static bool has_read_sources(struct cluster *cluster) {
+    const struct handoff *handoff = &cluster->handoff;
+    struct henge_transfer_event fetch;
+    bool has_read = true;
+    for (size_t i = 0; i < handoff->transfers_count; i++) {
+        if (henge_transfers_find(cluster->transfers, handoff->transfers[i], &fetch) != HENGE_OK) {
+            continue; /* cancelled */
+        }
+        for (uint32_t j = 0; j < fetch.sources_count; j++) {
+            has_read &= (handoff->done[fetch.sources[j] / 8] >> fetch.sources[j] % 8 & 1) != 0;
+        }
+    }
+    return has_read;
 }
 
 static void all_answered(struct cluster *cluster) {
@@ -119,7 +140,8 @@ static void all_answered(struct cluster *cluster) {
     const bool has_all = handoff->yes > cluster->copies - cluster->quorum ||
                          handoff->asked + 1 >= cluster->members_wanted;
     store_commit(&cluster->store, true);
-    if (!has_all || handoff->rollbacks != cluster->store.rollbacks) {
+    if (!has_all || handoff->rollbacks != cluster->store.rollbacks ||
+        (cluster_has_quorum_writes(cluster) && !has_read_sources(cluster))) {
         begin(cluster, handoff->rings);
         return;
     }
@@ -159,7 +181,7 @@ static void compared(struct call *call, const struct answer *answer, size_t size
     if (cluster->transfers == NULL || is_outdated) {
         return;
     }
-    if (answer == NULL && handoff->is_optional) {
+    if (answer == NULL ? handoff->is_optional : answer->status == NO_SOURCE) {
         handoff->from = 0;
         handoff->slot++;
     }
@@ -169,6 +191,7 @@ static void compared(struct call *call, const struct answer *answer, size_t size
     }
     handoff->from = answer->next;
     if (handoff->from >= STORE_BUCKETS) {
+        handoff->done[handoff->slot / 8] |= (uint8_t)(1u << handoff->slot % 8);
         handoff->from = 0;
         handoff->slot++;
         handoff->asked++;

@@ -265,7 +265,8 @@ struct answer {
         DONE = 0,
         DONE_INCOMPLETE, /* done, but this member may lack earlier writes */
         REJECTED,        /* not executed: the rings differ, or this member has no majority */
-        STORE_FULL /* the store is full or its commit has failed; READ: no memory for the value */
+        STORE_FULL, /* the store is full or its commit has failed; READ: no memory for the value */
+        NO_SOURCE   /* COMPARE: henge has not accepted this member's disk, so do without it */
     } status;
     /* COMPARE: where to continue. WRITE: the timestamp of a newer version from another writer, or
      * 0. READ with STORE_FULL: the size of the value. */
@@ -309,6 +310,8 @@ struct handoff {                       /* handoff.c */
     bool is_asking, is_outdated; /* a request is in flight; the pass has since restarted */
     bool is_waiting;             /* handoff_continue has work to do */
     bool is_optional;            /* the peer has weight 0, so it may not be a kv process */
+
+    uint8_t done[HENGE_NO_SLOT / 8 + 1]; /* a bit for the slot of each peer that is done */
 };
 
 enum { OPERATION_BUCKETS = 4096 };
@@ -375,6 +378,8 @@ bool cluster_may_drain(struct cluster *cluster);
 bool cluster_stays_in_ring(struct cluster *cluster);
 /* Leaves gossip mode if there is a topology. Call it before any work of gossip mode. */
 void cluster_follow_mode(struct cluster *cluster);
+bool cluster_has_quorum_writes(const struct cluster *cluster);
+bool cluster_is_disk_accepted(const struct cluster *cluster); /* only in gossip mode */
 struct place cluster_find(struct cluster *cluster, uint64_t hash);
 /* Returns whether the member owns the hash in the current or the next ring. */
 bool cluster_is_owner(const struct henge_view *view, uint64_t hash, size_t copies, uint32_t slot);

@@ -499,7 +499,7 @@ void quorum_answer(struct cluster *cluster, const struct request *request, size_
     bool omits_value = false;
     const struct place place = cluster_find(cluster, 0);
     if (record != NULL && cluster->transfers != NULL && request->rings == place.rings &&
-        place.has_majority) {
+        place.has_majority && cluster_is_disk_accepted(cluster)) {
         const uint64_t hash = record_hash(record);
         found = store_find(&cluster->store, hash, record_key(record));
         if (request->kind == READ) {

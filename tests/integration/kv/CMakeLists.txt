@@ -73,7 +73,9 @@ henge_integration_test(kv_volumes TIER ci SANITIZED long
 henge_waits(25 kv_volumes)
 henge_integration_test(kv_gossip_replacement TIER ci SANITIZED long
     SCRIPT gossip_replacement.py ARGUMENTS $<TARGET_FILE:example_kv>)
-henge_waits(10 kv_gossip_replacement)
+henge_integration_test(kv_gossip_storage TIER ci SANITIZED long
+    SCRIPT gossip_storage.py ARGUMENTS $<TARGET_FILE:example_kv>)
+henge_waits(10 kv_gossip_replacement kv_gossip_storage)
 henge_integration_test(kv_deployment TIER ci SANITIZED long
     SCRIPT deployment.py ARGUMENTS $<TARGET_FILE:example_kv> restart)
 henge_waits(30 kv_deployment)
