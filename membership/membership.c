@@ -299,6 +299,20 @@ bool membership_is_evicted(const struct membership *membership, uint32_t slot) {
            leave_proof_of(&membership->state, slot).kind == PROOF_EVICTED;
 }
 
+uint64_t membership_evicted_generation(const struct membership *membership, uint64_t name_hash) {
+    const struct node_state *state = &membership->state;
+    const uint32_t slot = table_find(&state->table, name_hash);
+    if (slot != NO_SLOT) {
+        return membership_is_evicted(membership, slot) ? member_generation(member_at(state, slot))
+                                                       : 0;
+    }
+    const struct tombstone *tombstone = tombstones_find(&state->tombstones, name_hash);
+    return tombstone != NULL && tombstone->liveness.status == HENGE_LEFT &&
+                   tombstone->proof.kind == PROOF_EVICTED
+               ? tombstone->liveness.generation
+               : 0;
+}
+
 enum henge_status membership_evict(struct membership *membership, uint32_t slot, uint64_t now_ns) {
     membership->state.now_ns = now_ns;
     if (slot == 0 || slot >= membership->state.table.count ||

@@ -170,6 +170,8 @@ enum henge_status membership_evict_forgotten(struct membership *membership, uint
                                              uint64_t now_ns);
 /* True if the member is LEFT because it was evicted. */
 bool membership_is_evicted(const struct membership *membership, uint32_t slot);
+/* Returns the generation in which the member was evicted, or 0 if this node knows of none. */
+uint64_t membership_evicted_generation(const struct membership *membership, uint64_t name_hash);
 
 /* Sends up to BROADCAST_BYTES_MAX bytes to the applications of all live members, including this one
  * (broadcast.h). The next step sends the first copies. Returns false if out of memory. */

@@ -80,7 +80,11 @@ static void add_member(struct tally *tally, const struct record *record,
     /* An owner that has yet to open its store has nothing. */
     uint32_t percent = owns_ranges && !has_store ? 0 : 100;
     tally->stores += has_store;
-    for (uint32_t i = 0; record->ring_state != HENGE_RING_JOINING && i < markers->count; i++) {
+    for (uint32_t i = 0; i < markers->count; i++) {
+        /* A joining member owns nothing, and so has no blocker, unless no member is ACTIVE. */
+        if (record->ring_state == HENGE_RING_JOINING && markers->all[i].blocker == 0) {
+            continue;
+        }
         const uint32_t own = percent_of(&markers->all[i], record);
         percent = own < percent ? own : percent;
         if (markers->all[i].blocker != 0) {

@@ -515,6 +515,14 @@ static void give(const struct role_loop *loop, struct henge_node *node, struct s
     if (call->has_absent) {
         set_absent(node, call->link, call->absent, call->absent_count);
     }
+    /* An eviction may have come before the store was created. */
+    for (uint32_t i = 0; call->has_absent && i < call->absent_count; i++) {
+        const uint64_t generation =
+            membership_evicted_generation(node->gossip->membership, call->absent[i]);
+        if (generation != 0) {
+            record_change(node, call->link, STORE_MEMBER_EVICTED, call->absent[i], generation);
+        }
+    }
 }
 
 enum henge_status store_link_call(struct role_loop *loop, struct henge_node *node,

@@ -135,8 +135,8 @@ struct henge_transfer_event {
     /* FETCH: how many of the first `sources` have reported a complete copy. A source can lose its
      * copy at any time, so let it confirm that with henge_transfers_view_has when it is read. */
     uint8_t sources_complete;
-    /* FETCH: how many complete sources are enough. That is 2, or with has_quorum_writes and more
-     * than four replicas, as many as overlap with every majority. */
+    /* FETCH: how many complete sources are enough. That is 2, unless has_quorum_writes is set. It
+     * is then more with over four replicas, and UINT8_MAX if all sources must be read. */
     uint8_t sources_needed;
     uint64_t id;           /* FETCH, CANCELLED */
     uint64_t after, until; /* the hashes in (after, until]; after == until is all of them */
@@ -155,7 +155,8 @@ enum henge_transfers_state {
      * requests, including other members' fetches. */
     HENGE_TRANSFERS_CHECKING = 0,
     /* Only with has_quorum_writes: the disk may have keys that have since been deleted, and writes
-     * that no other member has. It is neither read nor deleted. Reject all requests and exit. The
+     * that no other member has. It is neither read nor deleted. Reject all requests, and exit
+     * without a leave: the node has already left, unless its name now belongs to another disk. The
      * log and the condition disk_refused give the reason. The operator then chooses between an
      * empty disk and is_restored. */
     HENGE_TRANSFERS_REFUSED,
@@ -169,7 +170,7 @@ enum henge_transfers_state {
  *
  * HENGE_INVALID: an option is out of range. HENGE_FULL: the node has 32 stores, or no capacity for
  * another reader, subscription or metadata pair. HENGE_CONFLICT: an earlier run was
- * HENGE_TRANSFERS_REFUSED. HENGE_STOPPED, HENGE_NO_MEMORY.
+ * HENGE_TRANSFERS_REFUSED; exit as for that. HENGE_STOPPED, HENGE_NO_MEMORY.
  * [may block, for disk reads] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_transfers_create(struct henge_node *node, const struct henge_transfers_options *options,

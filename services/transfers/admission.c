@@ -1,8 +1,9 @@
 /* services/transfers/admission.c - asks the witnesses about this store's disk after a restart or an
  * absence, and acts on their findings. disk.h has the states.
  *
- * One witness is enough to take something away: a range from the claim, or the disk's admission.
- * It takes a majority to grant either. */
+ * It takes a majority to admit the disk, and to confirm each range of its claim. One witness that
+ * is certain is enough to deny either. */
+#include "base/log.h"
 #include "base/min_max.h"
 #include "membership/rules/majority.h"
 #include "services/transfers/outgoing.h"
@@ -10,6 +11,7 @@
 #define ASK_NS (250 * NS_PER_MS)
 /* How long a majority waits for the other live witnesses, and then the pause between questions. */
 #define STRAGGLERS_NS (1 * NS_PER_S)
+#define NOTICE_NS (5 * NS_PER_S)
 
 static void set_standing(struct henge_transfers *transfers, enum standing standing) {
     struct own_disk *disk = &transfers->disk;
@@ -29,7 +31,7 @@ static void set_standing(struct henge_transfers *transfers, enum standing standi
 static void renew_identity(struct henge_transfers *transfers) {
     struct own_disk *disk = &transfers->disk;
     disk->id = max_of(disk->id + 1, transfers->self->generation);
-    disk->is_new = true;
+    disk->is_new = disk->standing == STANDING_DISCARDING; /* any other still has old keys */
     set_standing(transfers, STANDING_TRUSTED);
 }
 
@@ -112,23 +114,22 @@ static void ask(struct henge_transfers *transfers, const struct store_peer *peer
     message_flush(&message);
 }
 
-/* Takes the lapses out of the claim. Returns false if the witness cannot vouch for the rest. */
-static bool take_lapses(struct henge_transfers *transfers, const struct store_header *header,
-                        struct bytes_reader *reader) {
+static void take_lapses(struct henge_transfers *transfers, struct store_peer *peer,
+                        const struct store_header *header, struct bytes_reader *reader) {
     struct ranges *claim = &transfers->disk.claim;
     struct store_entry entry;
-    for (uint32_t i = 1; i < header->count && store_entry_get(reader, header->kind, &entry); i++) {
-        if (!ranges_overlap(claim, entry.range) || MUTANT(CLAIM_UNCHECKED)) {
-            continue;
-        }
-        if (header->serial == FINDING_OWNER_STALE) {
-            return false;
-        }
-        if (!ranges_remove(claim, &transfers->memory, entry.range)) {
-            ranges_clear(claim, &transfers->memory);
-        }
+    bool has_memory = true;
+    for (uint32_t i = 1; i < header->count && store_entry_get(reader, header->kind, &entry) &&
+                         !MUTANT(CLAIM_UNCHECKED);
+         i++) {
+        has_memory &=
+            header->serial == FINDING_OWNER
+                ? ranges_remove(claim, &transfers->memory, entry.range)
+                : ranges_add_part(&peer->disk.doubts, &transfers->memory, entry.range, claim);
     }
-    return true;
+    if (!has_memory) {
+        ranges_clear(claim, &transfers->memory);
+    }
 }
 
 void admission_testimony(struct henge_transfers *transfers, struct store_peer *peer,
@@ -142,8 +143,9 @@ void admission_testimony(struct henge_transfers *transfers, struct store_peer *p
         return;
     }
     enum finding finding = (enum finding)header->serial;
-    if (finding == FINDING_OWNER || finding == FINDING_OWNER_STALE) {
-        finding = take_lapses(transfers, header, reader) ? FINDING_OWNER : FINDING_KNOWN;
+    if (finding == FINDING_OWNER || finding == FINDING_OWNER_UNSURE) {
+        take_lapses(transfers, peer, header, reader);
+        finding = FINDING_OWNER;
     }
     if (finding == FINDING_OWNER && covered.range.last < UINT64_MAX) {
         peer->disk.heard_from = covered.range.last + 1;
@@ -156,11 +158,16 @@ void admission_testimony(struct henge_transfers *transfers, struct store_peer *p
 
 struct ballot {
     uint32_t voters;
-    uint32_t missing; /* holders outside the ring, in case this member's ring is wrong */
+    uint32_t missing; /* holders that the ring has lost without a removal, so it may be wrong */
     uint32_t live;    /* members that are up, in either ring */
     uint32_t answered, vouched, awaited;
+    uint32_t unaware;   /* voters that do not know the disk */
     bool has_uncovered; /* a voter */
 };
+
+static bool vouches(const struct henge_transfers *transfers, const struct store_peer *peer) {
+    return peer->is_up && peer->disk.finding == FINDING_OWNER && is_voter(transfers, peer);
+}
 
 static struct ballot count_ballot(const struct henge_transfers *transfers) {
     struct ballot ballot = {.voters = 0};
@@ -169,14 +176,16 @@ static struct ballot count_ballot(const struct henge_transfers *transfers) {
         const bool is_self = peer == transfers->self;
         ballot.live += peer->is_up && peer_is_in_a_ring(peer);
         if (!is_voter(transfers, peer)) {
-            ballot.missing += !is_self && peer_is_missing(peer) && peer->holds.count > 0;
+            ballot.missing += !is_self && peer_is_missing(peer) && peer->holds.count > 0 &&
+                              !peer->disk.is_removed;
             continue;
         }
         ballot.voters++;
         ballot.answered += is_self || peer_lacks_option(peer) ||
                            (peer->is_up && peer->disk.finding != FINDING_NONE);
-        ballot.vouched += is_self || (peer->is_up && peer->disk.finding == FINDING_OWNER);
+        ballot.vouched += is_self || vouches(transfers, peer);
         ballot.awaited += is_awaited(transfers, peer) && !peer->is_suspect;
+        ballot.unaware += peer->disk.finding == FINDING_UNKNOWN;
         ballot.has_uncovered |= peer->disk.is_uncovered;
     }
     return ballot;
@@ -201,7 +210,7 @@ static bool has_quorum(const struct henge_transfers *transfers, const struct bal
 }
 
 static void decide_admission(struct henge_transfers *transfers, const struct ballot *ballot) {
-    const struct own_disk *disk = &transfers->disk;
+    struct own_disk *disk = &transfers->disk;
     /* A member that has kept its place cannot have been retired. */
     const bool is_forgotten = disk->ruling == FINDING_UNKNOWN && !disk->is_new &&
                               !is_voter(transfers, transfers->self) && !ballot->has_uncovered;
@@ -209,6 +218,7 @@ static void decide_admission(struct henge_transfers *transfers, const struct bal
         discard(transfers);
     } else if (disk->ruling == FINDING_EVICTED || disk->ruling == FINDING_SUPERSEDED ||
                is_forgotten) {
+        disk->is_superseded = disk->ruling == FINDING_SUPERSEDED;
         set_standing(transfers, STANDING_REFUSED);
     } else if (disk->ruling >= FINDING_RETIRING) {
         renew_identity(transfers);
@@ -217,22 +227,36 @@ static void decide_admission(struct henge_transfers *transfers, const struct bal
     }
 }
 
+/* Adds the piece to the complete ranges, if enough witnesses vouch for it. */
+static bool confirm(struct henge_transfers *transfers, const void *context, struct range *piece) {
+    const struct ballot *ballot = context;
+    uint32_t votes = ballot->vouched;
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        votes -= peer->disk.doubts.count > 0 && vouches(transfers, peer) &&
+                 ranges_cut(&peer->disk.doubts, piece);
+    }
+    const bool is_owned = ranges_cut(&transfers->owns[HENGE_RING_CURRENT], piece);
+    if (ranges_cut(&transfers->had, piece) || !is_owned || !is_carried(transfers, ballot, votes)) {
+        return true;
+    }
+    fetches_cancel_fills(transfers, &(const struct ranges){.all = piece, .count = 1});
+    transfers->must_publish = transfers->must_replan = transfers->has_new_debts = true;
+    return ranges_remove(&transfers->stalled, &transfers->memory, *piece) &&
+           ranges_add(&transfers->had, &transfers->memory, *piece);
+}
+
 /* Without enough witnesses, the claim stands until more return or the ranges have been refilled. */
 static void decide_claim(struct henge_transfers *transfers, const struct ballot *ballot) {
     struct own_disk *disk = &transfers->disk;
     struct memory *memory = &transfers->memory;
     struct range open;
     const bool has_place = transfers->self->is_in_ring[HENGE_RING_CURRENT];
-    const bool is_confirmed = has_place && is_carried(transfers, ballot, ballot->vouched);
     if (disk->ruling == FINDING_ROLLED_BACK || ballot->has_uncovered || !disk->is_covered) {
         ranges_clear(&disk->claim, memory);
     }
-    if (is_confirmed &&
-        ranges_intersect(&disk->claim, memory, &transfers->owns[HENGE_RING_CURRENT]) &&
-        ranges_unite(&transfers->had, memory, &disk->claim)) {
-        (void)ranges_subtract(&transfers->stalled, memory, &disk->claim);
-        fetches_cancel_fills(transfers, &disk->claim);
-        transfers->has_new_debts = true;
+    if (has_place && is_carried(transfers, ballot, ballot->vouched)) {
+        (void)for_each_piece(transfers, &disk->claim, confirm, ballot); /* or at the next poll */
     }
     if (!ranges_find_difference(&disk->claim, &transfers->had, 0, &open) ||
         (has_place && has_next_ranges(transfers))) {
@@ -241,12 +265,16 @@ static void decide_claim(struct henge_transfers *transfers, const struct ballot 
 }
 
 static void begin_round(struct henge_transfers *transfers) {
+    if (transfers->disk.ruling < FINDING_ROLLED_BACK) {
+        transfers->disk.ruling = FINDING_NONE; /* its witness may no longer be an owner */
+    }
     transfers->disk.round = ++transfers->clock;
     transfers->disk.round_ns = transfers->disk.ask_ns = transfers->disk.majority_ns =
         transfers->now_ns;
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         transfers->peers.all[i]->disk.finding = FINDING_NONE;
         transfers->peers.all[i]->disk.heard_from = 0;
+        ranges_clear(&transfers->peers.all[i]->disk.doubts, &transfers->memory);
     }
 }
 
@@ -272,7 +300,10 @@ static uint64_t check(struct henge_transfers *transfers) {
     disk->majority_ns = sees_majority(transfers) ? disk->majority_ns : transfers->now_ns;
     const struct ballot ballot = count_ballot(transfers);
     const bool is_late = transfers->now_ns - disk->round_ns >= STRAGGLERS_NS;
-    if (!transfers->is_pending && has_quorum(transfers, &ballot) &&
+    /* Outdated members can give each other a place, until the majority's notice takes it away. */
+    const bool is_suspicious = !disk->is_new && is_majority(ballot.unaware, ballot.voters) &&
+                               transfers->now_ns - disk->round_ns < NOTICE_NS;
+    if (!transfers->is_pending && !is_suspicious && has_quorum(transfers, &ballot) &&
         (ballot.awaited == 0 || is_late)) {
         decide_admission(transfers, &ballot);
         if (disk->standing == STANDING_CLAIMING) {
@@ -317,10 +348,30 @@ static void update_coverage(struct henge_transfers *transfers) {
     }
     if (disk->is_covered != was_covered) {
         transfers->save_ns = transfers->view_number = 0;
+        log_write(
+            transfers->env->log, HENGE_LOG_INFO, "%s: %s", transfers->self->name,
+            disk->is_covered
+                ? "its data has been handed off, so the rules for quorum writes now apply to it"
+                : "the rules for quorum writes are suspended, because a member runs without them or lacks space for its marker");
     }
 }
 
+/* By joining, a refused member has undone its eviction: it is an owner of the next ring again, and
+ * would stay one when it exits. So it leaves, once its marker says that it holds nothing. */
+static void withdraw(struct henge_transfers *transfers) {
+    if (transfers->disk.left_ns == 0 && transfers->self->marker.is_clear) {
+        const enum henge_status status = henge_node_leave(transfers->node, 0);
+        transfers->disk.left_ns =
+            status == HENGE_OK || status == HENGE_TIMEOUT ? transfers->now_ns : 0;
+    }
+    transfers->must_publish = true;
+}
+
 uint64_t admission_step(struct henge_transfers *transfers) {
+    if (disk_is_withdrawing(transfers)) {
+        withdraw(transfers);
+        return transfers->now_ns + ASK_NS;
+    }
     update_coverage(transfers);
     return is_asking(transfers) ? check(transfers) : TIME_NEVER;
 }

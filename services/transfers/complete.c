@@ -37,8 +37,13 @@ static enum henge_transfers_state state_of(const struct henge_transfers *transfe
     const struct ranges *owned = &transfers->owns[HENGE_RING_CURRENT];
     struct range missing;
     if (!disk_is_admitted(transfers)) {
-        return transfers->disk.standing == STANDING_REFUSED ? HENGE_TRANSFERS_REFUSED
-                                                            : HENGE_TRANSFERS_CHECKING;
+        const uint64_t left_ns = transfers->disk.left_ns;
+        const bool is_leaving =
+            disk_is_withdrawing(transfers) &&
+            (left_ns == 0 || transfers->now_ns - left_ns < WITHDRAWAL_MS * NS_PER_MS);
+        return transfers->disk.standing == STANDING_REFUSED && !is_leaving
+                   ? HENGE_TRANSFERS_REFUSED
+                   : HENGE_TRANSFERS_CHECKING;
     }
     return owned->count == 0 || ranges_find_difference(owned, &transfers->had, 0, &missing)
                ? HENGE_TRANSFERS_INCOMPLETE

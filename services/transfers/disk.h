@@ -31,10 +31,10 @@ enum disk_fate {
 enum finding {
     FINDING_NONE = 0, /* it has not answered */
     FINDING_UNKNOWN,
-    FINDING_KNOWN,       /* it cannot say what the disk has owned */
-    FINDING_OWNER,       /* of all its ranges throughout, except for those listed */
-    FINDING_OWNER_STALE, /* the same, but the list may predate the disk's last check */
-    FINDING_ROLLED_BACK, /* the disk has forgotten one of its runs */
+    FINDING_KNOWN,        /* it cannot say what the disk has owned */
+    FINDING_OWNER,        /* of all its ranges throughout, but certainly not of those listed */
+    FINDING_OWNER_UNSURE, /* the same, but it may have caught up with those by itself */
+    FINDING_ROLLED_BACK,  /* the disk has forgotten one of its runs */
     FINDING_RETIRING,
     FINDING_SUPERSEDED,
     FINDING_EVICTED,
@@ -49,11 +49,15 @@ struct peer_disk {
     enum disk_fate fate;
     bool is_uncovered;    /* known to be, which includes any store without the option */
     struct ranges lapsed; /* it may not know that it has not owned these throughout */
+    bool missed_lapses;   /* it was down for some of them, while this store had a majority */
+    bool is_removed; /* the node's list of owners has accounted for its absence from the ring */
 
     uint64_t watching_ns;     /* since when it has certainly seen the rings for itself */
     bool saw_lapses;          /* it has been ALIVE and TRUSTED since the first of them */
+    bool is_updated;          /* its record has changed since it last lost a range */
     enum finding finding;     /* its answer to this store's check */
     uint64_t heard_from;      /* the first hash that this answer does not cover yet */
+    struct ranges doubts;     /* the parts of the claim for which that answer does not vouch */
     uint64_t confirmed_round; /* the last retirement that it has confirmed */
 };
 
@@ -63,7 +67,8 @@ struct own_disk {
     enum standing standing;
     uint64_t trusted_generation; /* the last one in which it was TRUSTED */
     bool is_covered;
-    bool is_new;         /* nothing has arrived under this identity, so nobody may know it */
+    bool is_new;         /* it has no old keys, and it may be that no witness knows it yet */
+    bool is_superseded;  /* REFUSED: its name belongs to another disk */
     struct ranges claim; /* complete before the restart or absence, and not confirmed since */
 
     uint8_t checks;      /* completed by this process; wraps around */
@@ -73,6 +78,7 @@ struct own_disk {
     enum finding ruling; /* the gravest finding of this check */
     uint64_t round;      /* of the check; 0: begin another */
     uint64_t round_ns, ask_ns;
+    uint64_t left_ns;     /* REFUSED: when the node began to leave; 0: it has not */
     uint64_t majority_ns; /* since when the store has had a majority in this round */
 };
 

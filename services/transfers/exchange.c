@@ -136,8 +136,12 @@ static void answer(const struct henge_transfers *transfers, const struct store_p
         entry->flags |= ANSWER_OWED;
         entry->flags |= ranges_cut(&transfers->uncontested, &entry->range) ? ANSWER_SHARED : 0;
     }
-    const bool is_complete = ranges_cut(&transfers->had, &entry->range);
     const bool has_quorums = transfers->disk.id != 0 && asker->marker.disk != 0;
+    /* A pending owner is no part of the current ring's quorums, and a fill may not read it. */
+    const bool is_pending = has_quorums && asker->marker.is_covered &&
+                            !ranges_cut(&transfers->owns[HENGE_RING_CURRENT], &entry->range);
+    const bool is_complete = ranges_cut(&transfers->had, &entry->range) && !is_pending;
+    entry->flags &= is_pending ? ~ANSWER_SHARED : UINT8_MAX;
     entry->flags |= is_complete ? ANSWER_COMPLETE : 0;
     if (is_complete && has_quorums && !includes_asker(transfers, asker, &entry->range)) {
         entry->flags = ANSWER_EARLY;

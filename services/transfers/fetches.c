@@ -83,12 +83,13 @@ static struct survey survey_of(const struct henge_transfers *transfers,
                &owners);
     struct holder_walk walk = holder_walk_of(&transfers->peers, &owners, plan->range);
     for (const struct store_peer *peer; (peer = holder_walk_next(&walk)) != NULL;) {
-        if (peer != transfers->self) {
+        /* The application could take a pending owner's copy for a part of the quorum. */
+        if (peer != transfers->self && (!plan->has_quorum || owners_have(&owners, peer))) {
             survey_holder(view, peer, owners_have(&owners, peer), answer_of(plan, peer), &survey);
         }
     }
     /* Other members have reported that they store some of the range. */
-    for (uint32_t i = 0; i < plan->candidates_count; i++) {
+    for (uint32_t i = 0; !plan->has_quorum && i < plan->candidates_count; i++) {
         const struct store_peer *peer = peer_table_find(&transfers->peers, plan->candidates[i].id);
         if (peer != NULL && !peer->is_out && !peer_is_void(peer) &&
             (plan->candidates[i].flags & ANSWER_STORED) != 0 && !owners_have(&owners, peer) &&
@@ -100,8 +101,13 @@ static struct survey survey_of(const struct henge_transfers *transfers,
 }
 
 /* Returns whether reading these sources fulfills the plan. */
-static bool is_enough(const struct plan *plan, const struct survey *survey) {
-    return survey->complete > 0 || survey->down == 0 ||
+static bool is_enough(const struct henge_transfers *transfers, const struct plan *plan,
+                      const struct survey *survey) {
+    if (plan->has_quorum) {
+        return survey->complete >= transfers->sources_needed;
+    }
+    const bool needs_all = transfers->disk.is_covered && transfers->replicas > 2;
+    return (survey->complete > 0 && !needs_all) || survey->down == 0 ||
            (MUTANT(UNKNOWN_IS_EMPTY) && !plan->is_direct);
 }
 
@@ -122,14 +128,15 @@ void fetch_describe(struct henge_transfers *transfers, struct fetch *fetch,
     fetch->had_choice |= survey.sources + survey.down > 1;
     fetch->was_degraded |= survey.complete < transfers->sources_needed &&
                            (survey.down > 0 || survey.sources > survey.listed);
-    fetch->is_void |= !is_enough(&fetch->plan, &survey);
+    fetch->is_void |= !is_enough(transfers, &fetch->plan, &survey);
     *event = event_of(HENGE_TRANSFER_FETCH, fetch);
     event->is_owned = ranges_overlap(&transfers->owns[HENGE_RING_CURRENT], fetch->plan.range) &&
                       !ranges_have(&transfers->had, fetch->plan.range);
     event->sources_count = survey.listed;
     event->sources_down = survey.down;
     event->sources_complete = (uint8_t)min_of(survey.complete, survey.listed);
-    event->sources_needed = (uint8_t)transfers->sources_needed;
+    const bool needs_all = transfers->disk.is_covered && !fetch->plan.has_quorum;
+    event->sources_needed = needs_all ? UINT8_MAX : (uint8_t)transfers->sources_needed;
     memcpy(event->sources, survey.slots, sizeof(event->sources));
 }
 
@@ -211,7 +218,7 @@ void fetches_check_sources(struct henge_transfers *transfers) {
             is_fill && survey.down > 0 && survey.complete < transfers->sources_needed;
         /* Without a complete source, every member must be asked: a newcomer may know of holders. */
         const bool is_outdated = fetch->plan.needs_all && transfers->has_newcomer;
-        if (is_outdated || !is_enough(&fetch->plan, &survey) ||
+        if (is_outdated || !is_enough(transfers, &fetch->plan, &survey) ||
             (fetch->plan.is_degraded && transfers->replicas <= 2) ||
             (is_fill && transfers->has_missed_writes)) {
             cancel(transfers, fetch);

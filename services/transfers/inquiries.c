@@ -7,6 +7,7 @@
  *     a source is complete                     ready
  *     none is, and every holder has answered   ready; the application must read all of them
  *     none is, and a holder is down or silent  deferred: it may still hold data
+ *     too few are, and a holder is down        deferred, if this disk is covered (disk.h)
  *     not all holders can be listed            deferred until they have handed off
  *
  * Inquiries are cheap to repeat, so they are dropped whenever the owners or the holders change.
@@ -121,6 +122,10 @@ static void count_candidate(const struct henge_transfers *transfers, struct cand
         tally->blocker = is_silent && !holds_nothing ? peer : tally->blocker;
         tally->pending += !is_silent;
     }
+    if (!is_owner && transfers->disk.is_covered) {
+        candidate->flags &=
+            (uint8_t) ~(ANSWER_COMPLETE | ANSWER_SHARED); /* see answer in exchange.c */
+    }
     tally->has_legacy |= peer->is_legacy;
     tally->sources += is_owner || (candidate->flags & ANSWER_STORED) != 0;
     tally->complete += (candidate->flags & ANSWER_COMPLETE) != 0;
@@ -200,7 +205,11 @@ static void evaluate(struct henge_transfers *transfers, struct inquiry *inquiry)
         transfers->blocker = tally.blocker->id;
         (void)ranges_add(&transfers->stalled, &transfers->memory, inquiry->plan.range);
     }
-    const bool is_unknown = tally.complete == 0 && tally.blocker != NULL;
+    inquiry->plan.has_quorum =
+        transfers->disk.is_covered && tally.complete >= transfers->sources_needed;
+    /* With quorum writes, a degraded fill proves nothing. Handoffs copy what there is meanwhile. */
+    const bool is_unknown =
+        inquiry->plan.is_degraded && (tally.complete == 0 || transfers->disk.is_covered);
     const bool is_direct = has_few && transfers->replicas <= 2;
     /* With too few complete sources, every holder must be read, whether or not the FETCH
      * lists it. */

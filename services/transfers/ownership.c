@@ -63,7 +63,7 @@ static bool note_move(struct henge_transfers *transfers, struct change *change,
         if (peer == transfers->self) {
             has_memory &= ranges_remove(&change->owns[which], memory, range);
         } else if ((which == HENGE_RING_CURRENT || change->was_draining) && !peer->is_out &&
-                   !MUTANT(FORMER_OWNERS_FORGOTTEN)) {
+                   peer->disk.fate < FATE_EVICTED && !MUTANT(FORMER_OWNERS_FORGOTTEN)) {
             has_memory &= peer_table_add_holds(&transfers->peers, peer, range);
         }
     }

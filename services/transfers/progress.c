@@ -321,6 +321,7 @@ static bool advertise_progress(struct henge_transfers *transfers, struct outlook
                                 (marker.is_clear || (!outlook->is_waiting && transfers->may_fetch));
     marker.is_clear =
         !self->is_in_ring[HENGE_RING_NEXT] && (has_handed_off || transfers->stored.count == 0);
+    marker.is_clear |= disk_is_withdrawing(transfers);
     const struct shortfall shortfall = shortfall_of(transfers);
     report_shortfall(transfers, shortfall);
     bool has_advertised = false;

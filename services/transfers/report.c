@@ -243,6 +243,14 @@ void report_refusal(const struct henge_transfers *transfers) {
 }
 
 static void report_disk(struct henge_transfers *transfers) {
+    if (is_due(transfers, transfers->disk.standing == STANDING_CHECKING, GRACE_NS,
+               &transfers->checking_ns)) {
+        log_write(
+            transfers->env->log, HENGE_LOG_WARN,
+            "%s cannot use its data until a majority of the owners has accepted its disk. Restart "
+            "the members that are down, or repair the network",
+            transfers->self->name);
+    }
     const bool is_discarding = transfers->disk.standing == STANDING_DISCARDING;
     if (is_discarding && !transfers->has_reported_discard) {
         log_write(transfers->env->log, HENGE_LOG_WARN,

@@ -4,6 +4,7 @@
 #include "core/node/views/view.h"
 #include "membership/rules/majority.h"
 #include "services/transfers/transfers_internal.h"
+#include "henge/conditions.h"
 #include "henge/versions.h"
 #include <stdlib.h>
 #include <string.h>
@@ -258,6 +259,15 @@ static void evaluate_peer(struct henge_transfers *transfers, struct store_peer *
     if (peer->marker.is_clear && !peer->is_up && !peer->is_in_ring[HENGE_RING_NEXT]) {
         roster_mark_out(transfers, peer);
     }
+    const bool is_informed =
+        transfers->disk.standing == STANDING_TRUSTED && sees_majority(transfers);
+    const bool is_removed =
+        transfers->disk.id != 0 && !peer->is_up && !peer_is_in_a_ring(peer) &&
+        (peer->disk.is_removed || peer->scan == transfers->scans || is_informed);
+    if (is_removed != peer->disk.is_removed) {
+        peer->disk.is_removed = is_removed;
+        save_soon(transfers);
+    }
     /* What a store concluded while it was alone is invalid once it meets a running cluster. */
     if (!transfers->has_had_peers && peer_is_in_a_ring(peer)) {
         transfers->has_had_peers = true;
@@ -323,7 +333,8 @@ static void evaluate_peers(struct henge_transfers *transfers) {
 bool roster_reaches_owners(const struct henge_transfers *transfers) {
     const struct service_env *env = transfers->env;
     if (transfers->role[0] == '\0') {
-        return counter_get(env->gossip.has_majority) != 0;
+        return transfers->disk.id != 0 ? henge_node_has_majority(transfers->node)
+                                       : counter_get(env->gossip.has_majority) != 0;
     }
     return strcmp(transfers->role, env->config->role) != 0 ||
            counter_get(env->gossip.has_role_majority) != 0;

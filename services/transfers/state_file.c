@@ -24,11 +24,11 @@
  *          set  debts to it
  *     with has_quorum_writes only (disk.h). Earlier releases ignore this part, and drop it:
  *          u64 disk, u64 generation in which it was last trusted, u8 enum standing
- *          u8   bit 0: covered; bit 1: new
+ *          u8   bit 0: covered; bit 1: new; bit 2: superseded
  *          set  ranges that are complete or claimed
  *          u32  number of other members, then for each:
  *               u64 name hash, u64 disk, u64 generation, u8 checks, u8 enum disk_fate
- *               u8  1: uncovered
+ *               u8  bit 0: uncovered; bit 1: has missed lapses; bit 2: removed
  *               set lapses
  *     u64  XXH3 (64 bits, seed 0) of all preceding bytes
  *
@@ -48,7 +48,9 @@
 
 enum { MAGIC = 0x4f545348 /* "HSTO" */, FORMAT = 1, SUFFIX_BYTES = 16, CHECKSUM_BYTES = 8 };
 enum { PEER_OUT = 1 << 0, PEER_HAD_STORE = 1 << 1, PEER_OWED_ALL = 1 << 2, PEER_CLEAR = 1 << 3 };
-enum { DISK_COVERED = 1 << 0, DISK_NEW = 1 << 1, DISK_RECORD_BYTES = 32 };
+enum { DISK_COVERED = 1 << 0, DISK_NEW = 1 << 1, DISK_SUPERSEDED = 1 << 2 };
+enum { OTHER_UNCOVERED = 1 << 0, OTHER_MISSED_LAPSES = 1 << 1, OTHER_REMOVED = 1 << 2 };
+enum { DISK_RECORD_BYTES = 32, TALLY_PATH_BYTES = DATA_PATH_BYTES + sizeof(".rings") };
 
 #define RETRY_NS (1 * NS_PER_S)
 
@@ -64,6 +66,12 @@ static struct data_file file_of(const struct henge_transfers *transfers,
                                 char suffix[SUFFIX_BYTES]) {
     return file_named(transfers->env->config, transfers->link->role_id, transfers->link->name_id,
                       suffix);
+}
+
+static const char *tally_path_of(const struct data_file *file, char path_out[TALLY_PATH_BYTES]) {
+    char path[DATA_PATH_BYTES];
+    (void)snprintf(path_out, TALLY_PATH_BYTES, "%s.rings", data_file_path(file, path));
+    return path_out;
 }
 
 /* --- Saving --- */
@@ -106,7 +114,8 @@ static void put_disks(const struct henge_transfers *transfers, const struct rang
     bytes_put_u64(writer, own->id);
     bytes_put_u64(writer, own->trusted_generation);
     bytes_put_u8(writer, (uint8_t)own->standing);
-    bytes_put_u8(writer, (own->is_covered ? DISK_COVERED : 0) | (own->is_new ? DISK_NEW : 0));
+    bytes_put_u8(writer, (own->is_covered ? DISK_COVERED : 0) | (own->is_new ? DISK_NEW : 0) |
+                             (own->is_superseded ? DISK_SUPERSEDED : 0));
     put_ranges(writer, complete);
     bytes_put_u32(writer, transfers->peers.count - 1);
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
@@ -117,7 +126,9 @@ static void put_disks(const struct henge_transfers *transfers, const struct rang
             bytes_put_u64(writer, peer->disk.generation);
             bytes_put_u8(writer, peer->disk.checks);
             bytes_put_u8(writer, (uint8_t)peer->disk.fate);
-            bytes_put_u8(writer, peer->disk.is_uncovered);
+            bytes_put_u8(writer, (peer->disk.is_uncovered ? OTHER_UNCOVERED : 0) |
+                                     (peer->disk.missed_lapses ? OTHER_MISSED_LAPSES : 0) |
+                                     (peer->disk.is_removed ? OTHER_REMOVED : 0));
             put_ranges(writer, &peer->disk.lapsed);
         }
     }
@@ -193,9 +204,11 @@ static void save(struct henge_transfers *transfers) {
     memory_release(&transfers->memory, bytes, size, HENGE_MEMORY_CORE);
     ranges_clear(&complete, &transfers->memory);
     if (!is_saved) {
-        /* Without a file, the next start assumes the worst, which is safer than trusting an
-         * outdated one. */
-        (void)unlink(data_file_path(&file, path));
+        /* Without the file or its tally, the next start assumes the worst, which is safer than
+         * trusting an outdated one. A disk with an identity must not lose that. */
+        char tally_path[TALLY_PATH_BYTES];
+        (void)data_file_path(&file, path);
+        (void)unlink(transfers->disk.id == 0 ? path : tally_path_of(&file, tally_path));
         transfers->save_ns = transfers->now_ns + RETRY_NS;
     }
     if (!is_saved && !transfers->has_save_failed) {
@@ -279,7 +292,10 @@ static enum henge_status get_peer_disk(struct henge_transfers *transfers,
     const uint8_t fate = bytes_get_u8(reader);
     reader->failed |= fate > FATE_RETIRED;
     peer->disk.fate = reader->failed ? FATE_HOLDER : (enum disk_fate)fate;
-    peer->disk.is_uncovered = bytes_get_u8(reader) != 0;
+    const uint8_t flags = bytes_get_u8(reader);
+    peer->disk.is_uncovered = (flags & OTHER_UNCOVERED) != 0;
+    peer->disk.missed_lapses = (flags & OTHER_MISSED_LAPSES) != 0;
+    peer->disk.is_removed = (flags & OTHER_REMOVED) != 0;
     return get_ranges(reader, &transfers->memory, &peer->disk.lapsed);
 }
 
@@ -299,6 +315,7 @@ static enum henge_status get_disks(struct henge_transfers *transfers, struct byt
     own->standing = reader->failed ? STANDING_TRUSTED : (enum standing)standing;
     own->is_covered = (flags & DISK_COVERED) != 0;
     own->is_new = (flags & DISK_NEW) != 0;
+    own->is_superseded = (flags & DISK_SUPERSEDED) != 0;
     enum henge_status status = get_ranges(reader, &transfers->memory, &own->claim);
     for (uint32_t count = bytes_get_u32(reader); count > 0 && status == HENGE_OK; count--) {
         status = get_peer_disk(transfers, reader);
@@ -432,8 +449,7 @@ static void resume_disk(struct henge_transfers *transfers,
                         const struct previous_run *run, bool is_valid) {
     struct own_disk *disk = &transfers->disk;
     const bool is_same = is_valid && disk->id != 0 && !options->is_empty && !options->is_restored;
-    disk->is_covered =
-        options->is_empty || (is_valid && disk->is_covered && run->has_same_replicas);
+    disk->is_covered = options->is_empty || (is_same && disk->is_covered && run->has_same_replicas);
     if (!is_same) {
         disk->id = max_of(disk->id + 1, generation);
         disk->is_new = true;
@@ -441,7 +457,8 @@ static void resume_disk(struct henge_transfers *transfers,
     } else if (disk->standing != STANDING_REFUSED && disk->standing != STANDING_DISCARDING) {
         disk->standing = disk->is_covered ? STANDING_CHECKING : STANDING_TRUSTED;
     }
-    if (disk->standing != STANDING_CHECKING) {
+    /* The witnesses take it that a member that is up follows the rings. */
+    if (disk->standing != STANDING_CHECKING || !run->has_all_rings) {
         ranges_clear(&disk->claim, &transfers->memory);
     }
     const bool has_seen_all = is_same && run->has_same_replicas && run->has_all_rings;
@@ -490,9 +507,8 @@ enum henge_status state_file_load(struct henge_transfers *transfers,
                   file.name, data_file_path(&file, path));
     }
     if (file.directory[0] != '\0') {
-        char tally_path[DATA_PATH_BYTES + sizeof(".rings")];
-        (void)snprintf(tally_path, sizeof(tally_path), "%s.rings", data_file_path(&file, path));
-        transfers->tally = ring_tally_open(tally_path, &run.has_all_rings);
+        char tally_path[TALLY_PATH_BYTES];
+        transfers->tally = ring_tally_open(tally_path_of(&file, tally_path), &run.has_all_rings);
     }
     bool is_known = status == HENGE_OK && run.has_same_replicas && run.is_last && run.has_all_rings;
     if (options->has_quorum_writes) {

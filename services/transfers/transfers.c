@@ -93,6 +93,16 @@ static enum henge_status attach(struct henge_transfers *transfers, const char *n
     return status;
 }
 
+/* Returns whether this member may be one that the cluster has kept in its ring. */
+static bool has_place(const struct henge_transfers *transfers) {
+    const struct henge_view *view;
+    henge_reader_begin(transfers->reader, &view);
+    const struct henge_ring *ring = ring_of(transfers, view, HENGE_RING_CURRENT);
+    const bool is_owner = henge_ring_name(ring, henge_view_self(view)) != NULL;
+    henge_reader_end(transfers->reader);
+    return is_owner || !henge_node_has_majority(transfers->node);
+}
+
 static uint64_t own_generation(const struct henge_transfers *transfers) {
     const struct henge_view *view;
     struct henge_member self = {0};
@@ -194,6 +204,9 @@ enum henge_status henge_transfers_create(struct henge_node *node,
         status = open(transfers, &options);
     }
     node_exit(node);
+    if (status == HENGE_CONFLICT && disk_is_withdrawing(transfers) && !has_place(transfers)) {
+        (void)!henge_node_leave(node, WITHDRAWAL_MS); /* see withdraw in admission.c */
+    }
     if (status == HENGE_OK) {
         transfers->is_open = true;
         *transfers_out = transfers;

@@ -47,6 +47,8 @@
 #include "henge/reader.h"
 #include "henge/transfers.h"
 
+/* How long the leave of a refused member gets, before the application is told to exit. */
+enum { WITHDRAWAL_MS = 1000 };
 enum { CANDIDATES_MAX = 16, INQUIRIES_MAX = 64 };
 
 /* A member that is asked about a range, and its answer. */
@@ -64,6 +66,7 @@ struct plan {
     bool is_handoff;  /* its arrival does not make the range complete, as that of a fill does */
     bool is_direct;   /* the first candidate is the only source */
     bool needs_all;   /* no source is complete, so all holders must be read */
+    bool has_quorum;  /* this disk is covered, and enough current owners are complete */
     bool is_degraded; /* some holders are down, and fewer than two sources are complete */
     uint32_t candidates_count;
     struct candidate candidates[CANDIDATES_MAX];
@@ -196,7 +199,8 @@ struct henge_transfers {
     uint32_t rings_taken, rings_saved;
 
     /* report.c */
-    uint64_t state_ns, blocked_ns, surplus_ns, minority_ns; /* when each is logged next */
+    uint64_t state_ns, blocked_ns, surplus_ns, minority_ns,
+        checking_ns;      /* when each is logged next */
     uint64_t unserved_ns; /* since when handoffs of incomplete ranges have been due; 0: none is */
     bool serves_all;      /* an owner has fetched a range that this member does not own */
     char stalled_owners[HENGE_NAME_BYTES + 24]; /* as reported to the node */
@@ -396,6 +400,11 @@ static inline bool disk_is_admitted(const struct henge_transfers *transfers) {
 /* Returns whether the store may neither use its data nor fetch any. */
 static inline bool disk_is_in_doubt(const struct henge_transfers *transfers) {
     return transfers->disk.standing < STANDING_DISCARDING;
+}
+
+/* A superseded disk does not leave, because its name is in use. */
+static inline bool disk_is_withdrawing(const struct henge_transfers *transfers) {
+    return transfers->disk.standing == STANDING_REFUSED && !transfers->disk.is_superseded;
 }
 
 static inline bool has_next_ranges(const struct henge_transfers *transfers) {

@@ -30,12 +30,16 @@ bool witness_move(struct henge_transfers *transfers, struct store_peer *peer, st
     peer->disk.watching_ns = transfers->now_ns;
     peer->disk.saw_lapses =
         is_watching(peer) && (peer->disk.saw_lapses || peer->disk.lapsed.count == 0);
+    peer->disk.is_updated &= !is_loss;
+    peer->disk.missed_lapses |=
+        !peer->is_up && sees_majority(transfers) && transfers->disk.standing == STANDING_TRUSTED;
     return ranges_add(&peer->disk.lapsed, &transfers->memory, range);
 }
 
 void witness_abstain(struct henge_transfers *transfers, struct store_peer *peer) {
     ranges_clear(&peer->disk.lapsed, &transfers->memory);
     peer->disk.generation = 0;
+    peer->disk.missed_lapses = false;
     peer->disk.watching_ns = transfers->now_ns;
     transfers->save_ns = 0;
 }
@@ -62,6 +66,7 @@ static void forgive(struct henge_transfers *transfers, struct store_peer *peer) 
     }
     peer->disk.generation = peer->generation;
     peer->disk.checks = peer->marker.checks;
+    peer->disk.missed_lapses = false;
 }
 
 void witness_marker(struct henge_transfers *transfers, struct store_peer *peer,
@@ -88,13 +93,18 @@ void witness_marker(struct henge_transfers *transfers, struct store_peer *peer,
     if (disk->is_uncovered && peer->is_up) {
         disk->fate = FATE_HOLDER;
     }
-    /* Either a check has taken account of the lapses, or it has caught up with them by itself. */
-    const bool has_checked = disk->generation != peer->generation || disk->checks != marker->checks;
-    const bool has_caught_up = disk->lapsed.count > 0 && disk->saw_lapses && is_new_record &&
-                               marker->digest == peer_digest(peer);
-    if (disk->id != 0 && is_watching(peer) && (has_checked || has_caught_up)) {
+    disk->is_updated |= is_new_record;
+    /* It has completed a check, which took account of the lapses so far. */
+    if (disk->id != 0 && is_watching(peer) &&
+        (disk->generation != peer->generation || disk->checks != marker->checks)) {
         forgive(transfers, peer);
     }
+}
+
+/* Returns whether it has been up throughout, and has since reported that it has its ranges. */
+static bool has_caught_up(const struct store_peer *peer) {
+    return peer->disk.saw_lapses && peer->disk.is_updated &&
+           peer->marker.digest == peer_digest(peer);
 }
 
 void witness_step(struct henge_transfers *transfers) {
@@ -104,7 +114,8 @@ void witness_step(struct henge_transfers *transfers) {
             peer->disk.watching_ns = transfers->now_ns;
             peer->disk.saw_lapses = false;
         } else if ((peer->disk.lapsed.count > 0 || peer->disk.generation != peer->generation) &&
-                   transfers->now_ns - peer->disk.watching_ns >= WATCHED_NS) {
+                   (has_caught_up(peer) ||
+                    transfers->now_ns - peer->disk.watching_ns >= WATCHED_NS)) {
             forgive(transfers, peer);
         }
     }
@@ -132,7 +143,8 @@ static enum finding finding_of(const struct henge_transfers *transfers,
     if (disk->generation > trusted_generation) {
         return FINDING_ROLLED_BACK;
     }
-    return disk->generation < trusted_generation ? FINDING_OWNER_STALE : FINDING_OWNER;
+    return disk->missed_lapses && disk->generation == trusted_generation ? FINDING_OWNER
+                                                                         : FINDING_OWNER_UNSURE;
 }
 
 void witness_testify(struct henge_transfers *transfers, const struct store_peer *peer,

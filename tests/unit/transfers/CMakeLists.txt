@@ -9,7 +9,8 @@ henge_unit_test(test_transfers TIER quick SANITIZED long
 henge_unit_test(test_places TIER ci
     SOURCES test_places.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK transfers simulation)
-set(quorum_sources test_quorum_writes.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
+set(quorum_sources test_old_disks.c test_quorum_writes.c stores.c
+    ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
 henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transfers simulation)
 
 # With each of these mutants of base/mutant.h, the named case must fail.
@@ -21,6 +22,6 @@ if(HENGE_SANITIZE STREQUAL "")
     set_target_properties(quorum_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
     henge_mutant_test(quorum CLAIM_UNCHECKED quorum_writes/a_displaced_member)
     henge_mutant_test(quorum RETIRED_BEFORE_REFILL quorum_writes/a_removal_alone)
-    henge_mutant_test(quorum RETIRED_DISK_READMITTED quorum_writes/a_retired_disk)
-    henge_mutant_test(quorum SETTLED_IGNORES_HOLDERS quorum_writes/nothing_is_settled)
+    henge_mutant_test(quorum RETIRED_DISK_READMITTED old_disks/a_retired_disk)
+    henge_mutant_test(quorum SETTLED_IGNORES_HOLDERS old_disks/nothing_is_settled)
 endif()
