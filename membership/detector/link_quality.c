@@ -9,12 +9,16 @@
  * about 40. */
 enum { WEIGHT_LOST = 3, WEIGHT_ANSWERED = 2, EVIDENCE_ENOUGH = 46, EVIDENCE_MAX = 70 };
 
+/* Under heavy loss, a healthy node gets an occasional reply of that kind too. */
+enum { REJECTIONS_MIN = 4 };
+
 /* The low bits stand for the first ping and its retries, in that order. */
 enum reply {
     REPLY_DIRECT = (1 << (1 + PROBE_RETRIES_MAX)) - 1,
     REPLY_FORWARDED = REPLY_DIRECT + 1,
     REPLY_STREAM = REPLY_FORWARDED << 1,
-    REPLY_DEAD = REPLY_STREAM << 1 /* the reply over the stream says that this node is dead */
+    REPLY_SUSPECT = REPLY_STREAM << 1, /* the held status of the reply over the stream */
+    REPLY_DEAD = REPLY_SUSPECT << 1
 };
 
 enum outcome {
@@ -23,28 +27,29 @@ enum outcome {
     OUTCOME_FAILED,
     OUTCOME_RETRIED, /* this and the following ones have lost a ping */
     OUTCOME_STREAMED,
+    OUTCOME_SUSPECT,       /* streamed, by a peer that suspects this node */
     OUTCOME_PRESUMED_DEAD, /* streamed, by a peer that may have forgotten this node */
     OUTCOME_DEAD           /* streamed, by a peer that considers this node dead */
 };
 
-bool link_quality_withholds_refutation(const struct link_quality *link) {
-    return (link->findings & LINK_DECLARED_DEAD) != 0;
+/* A peer has rejected this node if it answered only over a stream, and does not consider it ALIVE. */
+static bool is_rejection(uint8_t outcome) {
+    return outcome >= OUTCOME_SUSPECT;
 }
 
-static void forget_deaths(struct link_quality *link) {
-    link->findings &= (uint8_t)~LINK_DECLARED_DEAD;
-    link->replies &= (uint16_t)~REPLY_DEAD;
-    link->is_stream_pinged = false;
+static void forget_rejections(struct link_quality *link) {
+    link->replies &= (uint16_t) ~(REPLY_SUSPECT | REPLY_DEAD);
     for (uint32_t i = 0; i < LINK_SAMPLES; i++) {
-        if (link->samples[i].outcome >= OUTCOME_PRESUMED_DEAD) {
+        if (is_rejection(link->samples[i].outcome)) {
             link->samples[i].outcome = OUTCOME_STREAMED;
         }
     }
 }
 
 /* Gossip passes on each suspicion only once, so a refutation that was withheld is due now. */
-static void resume_refuting(struct detector *detector) {
-    detector->link = (struct link_quality){.reported = detector->link.reported};
+static void end_shutout(struct detector *detector) {
+    detector->link = (struct link_quality){.generation = detector->generation,
+                                           .reported = detector->link.reported};
     own_refute(detector, detector->version, 0);
 }
 
@@ -71,9 +76,8 @@ static unsigned reply_of(const struct detector *detector, const struct incoming 
                    : 0;
     }
     if (ack->sequence == probe->sequence_stream) {
-        const bool is_dead =
-            (ack->held.flags & HELD_DEAD) != 0 && ack->held.version >= detector->version;
-        return REPLY_STREAM | (is_dead ? REPLY_DEAD : 0U);
+        return REPLY_STREAM | ((ack->held.flags & HELD_SUSPECT) != 0 ? REPLY_SUSPECT : 0U) |
+               ((ack->held.flags & HELD_DEAD) != 0 ? REPLY_DEAD : 0U);
     }
     for (uint32_t i = 0; i < probe->retries; i++) {
         if (ack->sequence == probe->retry_sequences[i]) {
@@ -83,20 +87,28 @@ static unsigned reply_of(const struct detector *detector, const struct incoming 
     return ack->sequence == probe->sequence_direct;
 }
 
-/* True if the sender is beyond the firewall, and did not need a stream that this node has opened.
- * Its held status would not show that, since the members on this side learn of the death too. */
+/* True if the message shows that a member beyond the firewall reaches this node. Its held status
+ * would not show that, since the members on this side learn of the death too. */
 static bool is_from_outside(const struct detector *detector, const struct incoming *incoming) {
-    if (incoming->peer == NULL ||
-        (incoming->message->header.type != MESSAGE_PING && incoming->source->stream != 0)) {
+    if (incoming->peer == NULL) {
         return false;
     }
     const uint32_t slot = peers_slot(&detector->peers, incoming->peer);
-    unsigned outcomes = 0;
+    /* A member on this side pings by datagram just before it tries a stream. */
+    if (incoming->source->stream != 0) {
+        const bool follows_datagram =
+            slot == detector->link.pinger_slot &&
+            detector->now_ns - detector->link.pinged_ns < 2 * detector->settings.period_ns;
+        return incoming->message->header.type == MESSAGE_PING && !follows_datagram;
+    }
+    bool has_rejected = false, was_prompt = false;
     for (uint32_t i = 0; i < LINK_SAMPLES; i++) {
         const struct link_sample *sample = &detector->link.samples[i];
-        outcomes |= sample->slot == slot ? 1U << sample->outcome : 0;
+        has_rejected |= sample->slot == slot && is_rejection(sample->outcome) &&
+                        sample->outcome != OUTCOME_PRESUMED_DEAD;
+        was_prompt |= sample->slot == slot && sample->outcome == OUTCOME_PROMPT;
     }
-    return (outcomes & 1U << OUTCOME_DEAD) != 0 && (outcomes & 1U << OUTCOME_PROMPT) == 0;
+    return has_rejected && !was_prompt;
 }
 
 static unsigned prober_of(const struct probe *probe, const struct incoming *incoming) {
@@ -115,13 +127,18 @@ static unsigned prober_of(const struct probe *probe, const struct incoming *inco
 void link_quality_received(struct detector *detector, const struct incoming *incoming) {
     struct link_quality *link = &detector->link;
     const uint8_t type = incoming->message->header.type;
-    if (link_quality_withholds_refutation(link) && is_from_outside(detector, incoming)) {
-        resume_refuting(detector);
-        report(detector);
+    if (is_from_outside(detector, incoming)) {
+        forget_rejections(link);
+        if (link->is_shut_out) {
+            end_shutout(detector);
+            report(detector);
+        }
     }
     if (type == MESSAGE_PING) {
-        link->is_stream_pinged |=
-            incoming->source->stream != 0 && link_quality_withholds_refutation(link);
+        if (incoming->source->stream == 0 && incoming->peer != NULL) {
+            link->pinger_slot = (uint16_t)peers_slot(&detector->peers, incoming->peer);
+            link->pinged_ns = detector->now_ns;
+        }
         return;
     }
     link->probers |= (uint8_t)prober_of(&detector->probes[0], incoming);
@@ -142,13 +159,12 @@ static enum outcome outcome_of(const struct detector *detector, const struct pro
     if ((link->replies & REPLY_DIRECT) != 0) {
         return (link->replies & 1) != 0 ? OUTCOME_PROMPT : OUTCOME_RETRIED;
     }
-    if ((link->replies & REPLY_DEAD) != 0) {
-        return OUTCOME_DEAD;
+    if ((link->replies & (REPLY_SUSPECT | REPLY_DEAD)) != 0) {
+        return (link->replies & REPLY_DEAD) != 0 ? OUTCOME_DEAD : OUTCOME_SUSPECT;
     }
-    /* Releases up to 0.6 stop reporting a death once they have forgotten the member. If they had
-     * admitted this node again instead, they would probe it over streams. */
-    if ((link->replies & REPLY_STREAM) != 0 && link_quality_withholds_refutation(link) &&
-        !link->is_stream_pinged) {
+    /* Releases up to 0.6 stop reporting a death once they have forgotten the member. It stands
+     * until it is refuted. */
+    if ((link->replies & REPLY_STREAM) != 0 && link->is_shut_out) {
         return OUTCOME_PRESUMED_DEAD;
     }
     if (link->replies == REPLY_FORWARDED &&
@@ -187,6 +203,9 @@ static void add_sample(struct detector *detector, const struct probe *probe) {
     link->samples[0] = (struct link_sample){(uint16_t)probe->target.slot, (uint8_t)outcome};
     if (outcome != OUTCOME_FAILED) {
         weigh(detector, probe);
+    } else {
+        link->is_excused = true;
+        link->failed_version = detector->version;
     }
 }
 
@@ -222,46 +241,69 @@ static bool is_latest_of_peer(const struct link_quality *link, uint32_t index) {
     return true;
 }
 
-/* Polls the peers in the samples, which are all of them in a small cluster. */
-static bool is_declared_dead(const struct link_quality *link, uint32_t peers) {
-    uint32_t polled = 0, dead = 0;
-    bool has_failed = false;
+/* The latest outcome of each peer in the samples, which are all of them in a small cluster. */
+struct poll {
+    uint32_t peers, rejecting, suspecting;
+    uint32_t rejections; /* including a peer's earlier ones */
+    bool has_failure;
+};
+
+static struct poll poll_of(const struct link_quality *link) {
+    struct poll poll = {0};
     for (uint32_t i = 0; i < LINK_SAMPLES && link->samples[i].outcome != OUTCOME_NONE; i++) {
-        has_failed |= link->samples[i].outcome == OUTCOME_FAILED;
+        const uint8_t outcome = link->samples[i].outcome;
+        poll.has_failure |= outcome == OUTCOME_FAILED;
+        poll.rejections += is_rejection(outcome);
         if (is_latest_of_peer(link, i)) {
-            polled++;
-            dead += link->samples[i].outcome >= OUTCOME_PRESUMED_DEAD;
+            poll.peers++;
+            poll.rejecting += is_rejection(outcome);
+            poll.suspecting += outcome == OUTCOME_SUSPECT;
         }
     }
-    if (link_quality_withholds_refutation(link)) {
-        return 4 * dead > polled;
+    return poll;
+}
+
+/* Returns LINK_DECLARED_DEAD, if it applies. */
+static unsigned judge_rejections(struct detector *detector) {
+    struct link_quality *link = &detector->link;
+    /* A death that a partition has caused may be refuted once. Any other refutation leaves the
+     * rejections standing, since they will be repeated unless this node can be reached. */
+    if (link->is_excused && link->failed_version != detector->version) {
+        link->is_excused = false;
+        if (!link->is_shut_out) {
+            forget_rejections(link);
+        }
     }
-    /* After a failed probe, the death may stem from a partition that has ended. */
-    return !has_failed && 2 * dead >= max_of(polled, min_of(peers, (uint32_t)LINK_SAMPLES)) + 1;
+    const struct poll poll = poll_of(link);
+    link->is_excused &= poll.has_failure;
+    if (!link->is_shut_out) {
+        const uint32_t peers =
+            max_of(poll.peers, min_of(detector->peers.probed.count, (uint32_t)LINK_SAMPLES));
+        link->is_shut_out =
+            !link->is_excused && poll.rejections >= REJECTIONS_MIN && 2 * poll.rejecting > peers;
+    } else if (4 * poll.rejecting <= poll.peers) {
+        end_shutout(detector);
+    }
+    return link->is_shut_out && 2 * poll.suspecting < poll.rejecting ? LINK_DECLARED_DEAD : 0U;
 }
 
 void link_quality_sample(struct detector *detector) {
     struct link_quality *link = &detector->link;
     const struct probe *probe = &detector->probes[0];
-    if (link->generation != detector->generation ||
-        (link->version != detector->version && !link_quality_withholds_refutation(link))) {
-        forget_deaths(link); /* they concern an earlier incarnation */
+    if (link->generation != detector->generation) {
+        link->generation = detector->generation;
+        link->is_shut_out = false;
+        forget_rejections(link);
     }
-    link->generation = detector->generation;
-    link->version = detector->version;
     if (probe->sequence_direct != 0) {
         add_sample(detector, probe);
     }
     link->replies = link->probers = 0;
     /* udp_blocked reports this fault, and its end should leave no warning behind. */
     if (detector->datagram_path.is_blocked) {
-        link->evidence = 0;
-        link->findings &= LINK_DECLARED_DEAD;
+        link->evidence = link->findings = 0;
     }
-    const bool is_dead = is_declared_dead(link, detector->peers.probed.count);
-    if (link_quality_withholds_refutation(link) && !is_dead) {
-        resume_refuting(detector);
-    }
-    link->findings = (uint8_t)(judge_loss(detector) | (is_dead ? LINK_DECLARED_DEAD : 0U));
+    const unsigned death = judge_rejections(detector);
+    link->findings = (uint8_t)(judge_loss(detector) | death);
     report(detector);
 }

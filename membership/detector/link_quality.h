@@ -7,10 +7,10 @@
  * loss of 40% in each direction against one of 10%.
  *
  * A death that this node would not hear of. If a firewall passes only its outgoing connections, its
- * probes succeed while the others declare it dead. Their ACKs over streams say so. A refutation
- * would bring the node back into their rings until they declare it dead again, so it refutes
- * nothing until one of them reaches it. A single such node also sees that it gets no pings
- * (reachability.h), but several behind one firewall keep pinging each other.
+ * probes succeed while the others suspect it and declare it dead. Their ACKs over streams say so. A
+ * refutation would bring the node back into their rings until they declare it dead again, so it is
+ * *shut out*: it refutes nothing until one of them reaches it. A single such node also sees that it
+ * gets no pings (reachability.h), but several behind one firewall keep pinging each other.
  *
  * The findings are only reported, and move no key. Detector thread only. */
 #ifndef MEMBERSHIP_DETECTOR_LINK_QUALITY_H
@@ -30,14 +30,17 @@ struct link_quality {
         uint16_t slot;       /* the probe's target */
         uint8_t outcome;     /* enum outcome in link_quality.c */
     } samples[LINK_SAMPLES]; /* the latest first */
-    uint64_t generation;     /* the incarnation of this node that they are about */
-    uint32_t version;
-    uint16_t replies;      /* enum reply flags, for the periodic probe that began last */
-    uint8_t probers;       /* bit i is set once its indirect prober i has replied by datagram */
-    uint8_t evidence;      /* of loss: the cumulative sum of the sequential test */
-    uint8_t findings;      /* enum link_findings */
-    bool is_stream_pinged; /* since LINK_DECLARED_DEAD was found */
-    uint8_t reported;      /* the findings that the observer has accepted */
+    uint64_t generation;     /* of this node, when they were taken */
+    uint64_t pinged_ns;      /* when a PING last arrived by datagram */
+    uint32_t failed_version; /* its version when a probe last failed */
+    uint16_t pinger_slot;    /* the sender of that PING */
+    uint16_t replies;        /* enum reply flags, for the periodic probe that began last */
+    uint8_t probers;         /* bit i is set once its indirect prober i has replied by datagram */
+    uint8_t evidence;        /* of loss: the cumulative sum of the sequential test */
+    uint8_t findings;        /* enum link_findings */
+    uint8_t reported;        /* the findings that the observer has accepted */
+    bool is_excused;         /* a partition may explain its death, and it has not refuted since */
+    bool is_shut_out;
 };
 
 /* Call it just before the next periodic probe begins. By then, the replies that lost the race to
@@ -45,7 +48,5 @@ struct link_quality {
 void link_quality_sample(struct detector *detector);
 /* Call it for each ACK, NACK and PING for this incarnation, before refuting a held status. */
 void link_quality_received(struct detector *detector, const struct incoming *incoming);
-/* True while the members that consider this node dead cannot reach it. */
-bool link_quality_withholds_refutation(const struct link_quality *link);
 
 #endif

@@ -39,7 +39,7 @@ static void raise_version(struct detector *detector, uint32_t received) {
 void own_refute(struct detector *detector, uint32_t received, uint64_t reporter) {
     /* An unreachable node does not refute, since it would only be suspected again. */
     if (received < detector->version || MUTANT(NEVER_REFUTES) || detector->reach.is_unreachable ||
-        link_quality_withholds_refutation(&detector->link)) {
+        detector->link.is_shut_out) {
         return;
     }
     detector->counters.refutations++;
@@ -60,7 +60,7 @@ void own_pinged(struct detector *detector) {
 
 void own_announce(struct detector *detector, bool is_contacted) {
     const uint64_t period_ns = detector->settings.period_ns;
-    if (!link_quality_withholds_refutation(&detector->link) &&
+    if (!detector->link.is_shut_out &&
         own_reach_may_announce(&detector->reach, is_contacted, period_ns, detector->now_ns)) {
         (void)own_reach_refuted(&detector->reach, 0, period_ns, detector->now_ns);
         raise_version(detector, detector->version);

@@ -210,6 +210,19 @@ Test(link_quality, members_behind_a_firewall_report_their_death_and_do_not_refut
     }
 }
 
+/* In a larger cluster, polling the others takes longer. A node that meanwhile fetches the member
+ * table over TCP finds its death there, and refutes it. */
+Test(link_quality, an_early_refutation_does_not_start_the_poll_again) {
+    for (int i = 0; i < 4; i++) {
+        form_as(NOWHERE, 1 + i / 2, (uint64_t)i + 1,
+                i % 2 == 0 ? HENGE_RING_POLICY_CACHE : HENGE_RING_POLICY_STORAGE);
+        close_firewall();
+        expect_to_stay_dead(20);
+        cr_assert_leq(host_stats(0).refutations, 2U, "case %d", i);
+        cr_assert_not(has(0, "address_unreachable"), "case %d", i);
+    }
+}
+
 Test(link_quality, with_the_storage_policy_they_keep_their_keys_and_return_in_place) {
     form_as(7, 2, 1, HENGE_RING_POLICY_STORAGE);
     const uint64_t ring = host_stats(6).ring_fingerprint;
