@@ -52,3 +52,11 @@ henge_sim_test(sim_store_histories TIER ci SANITIZED long
     PROGRAM henge_sim ARGUMENTS --history --store --seeds 20)
 henge_sim_test(sim_quorum_histories_some TIER ci SANITIZED long
     PROGRAM henge_sim ARGUMENTS --history --store --quorum some --seeds 5)
+if(TARGET mutant_protocol)
+    henge_sim_test(history_mutants TIER ci SOURCES history_mutants.c LINK sim_history)
+    add_library(mutant_transfers OBJECT EXCLUDE_FROM_ALL)
+    henge_link_mutants(mutant_transfers transfers)
+    target_compile_definitions(mutant_transfers PUBLIC HENGE_MUTANTS=1)
+    target_link_libraries(history_mutants PRIVATE mutant_transfers)
+    set_target_properties(history_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
+endif()

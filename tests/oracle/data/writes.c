@@ -32,7 +32,7 @@ bool writes_is_acknowledged(const struct owners *owners, member_set accepted) {
            set_count(accepted & owners->next) >= writes_quorum();
 }
 
-member_set writes_lose_one(member_set targets) {
+static member_set lose_one(member_set targets) {
     if (!world_keeps_quorums() || targets == 0 || draw_chance(DICE_WRITES, 50)) {
         return targets;
     }
@@ -43,13 +43,20 @@ member_set writes_lose_one(member_set targets) {
     return targets & ~set_of((uint32_t)__builtin_ctz(rest));
 }
 
+member_set writes_lose_some(member_set targets) {
+    const member_set rest = lose_one(targets);
+    /* With a pending owner, a write that misses two replicas can still have both of its quorums. */
+    return set_count(targets) > world.parameters.replicas ? lose_one(rest) : rest;
+}
+
 static void coordinate(const struct member *coordinator, uint32_t key) {
     const struct owners owners = view_owners(coordinator, key);
     const uint32_t number = world.keys[key].writes++;
     const write_set write = UINT64_C(1) << number;
     const bool is_lone = world.parameters.has_lone_writes && draw(DICE_WRITES, 4) == 0 &&
                          set_has(owners.current & owners.next, coordinator->index);
-    const member_set targets = is_lone ? set_of(coordinator->index) : writes_lose_one(owners.alive);
+    const member_set targets =
+        is_lone ? set_of(coordinator->index) : writes_lose_some(owners.alive);
     member_set accepted = 0;
     for (uint32_t i = 0; i < world.stores_used; i++) {
         struct member *replica = &world.members[i];

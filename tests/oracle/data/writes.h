@@ -10,8 +10,8 @@ void writes_submit(void);
 bool writes_can_ask(const struct member *from, const struct member *to);
 uint32_t writes_quorum(void);
 
-/* With quorums, half of the writes miss one of their targets. Returns the others. */
-member_set writes_lose_one(member_set targets);
+/* With quorums, half of the writes miss a target. Returns the others. */
+member_set writes_lose_some(member_set targets);
 bool writes_is_acknowledged(const struct owners *owners, member_set accepted);
 
 #endif

@@ -1,6 +1,7 @@
 /* tools/sim/history/directed_quorum.c - histories with a quorum store that consist of one kind of
  * outage. See script.h. */
 #include "tools/sim/history/script.h"
+#include "tools/sim/history/store/former_members.h"
 #include "tools/sim/history/store/outages.h"
 #include "tools/sim/history/store/repairs.h"
 
@@ -19,6 +20,14 @@ static void evicted_disk(struct cluster *cluster) {
     outage_evict_and_boot(cluster);
 }
 
+/* A fast refill would be over before the second fault. */
+static void failed_refill(struct cluster *cluster) {
+    for (uint32_t i = 0; i < cluster->servers_count; i++) {
+        engine_of(cluster->servers[i])->options.fetch_ms = 8000;
+    }
+    outage_interrupt_refill(cluster);
+}
+
 const struct script directed_quorum_scripts[] = {
     {"restart-in-outage", STORE_SHAPE(5), outage_restart_others},
     {"replaced-long-ago", STORE_SHAPE(5), replaced_long_ago},
@@ -26,7 +35,11 @@ const struct script directed_quorum_scripts[] = {
     {"evicted-disk", STORE_SHAPE(5), evicted_disk},
     {"two-evicted", STORE_SHAPE(6), outage_evict_two},
     {"long-outage", STORE_SHAPE(5), outage_outlast_delay},
+    {"failed-refill", STORE_SHAPE(5), failed_refill},
     {"displaced", STORE_SHAPE(5), outage_displace},
     {"superseded", STORE_SHAPE(5), outage_supersede},
     {"lost-disk", STORE_SHAPE(4), outage_lose_disk},
+    {"lost-in-drain", STORE_SHAPE(5), outage_lose_disk_in_drain},
+    {"undone-join", STORE_SHAPE(5), outage_undo_join},
+    {"cold-eviction", STORE_SHAPE(3), outage_evict_in_cold_start},
     {0}};

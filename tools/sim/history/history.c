@@ -11,6 +11,7 @@
 
 enum {
     REPAIR_PERCENT = 25,
+    WARM_UP_PERIODS = 32, /* every key gets a write that may miss a replica */
     /* More names and addresses than any episode uses. */
     EPISODE_SERVERS_MAX = 8 * CLUSTER_MEMBERS_MAX
 };
@@ -71,6 +72,9 @@ static void run_with_store(struct store *store, const struct history_options *op
     store->is_strict |= options->script != NULL && options->declarers == DECLARERS_NONE;
     store_found(store);
     growth_measure(store);
+    if (options->declarers != NO_QUORUM_STORE) {
+        cluster_wait(cluster, WARM_UP_PERIODS);
+    }
     while (cluster->findings.mask == 0) {
         (options->script != NULL ? options->script->run : draw)(cluster);
         store_review(store);

@@ -73,7 +73,7 @@ static void delete_some(const struct member *coordinator, uint32_t key) {
         state->writes == 0 ? 0 : UINT64_MAX >> (WRITES_PER_KEY - state->writes);
     const write_set records = written & draw_u64(DICE_WRITES);
     const struct owners owners = view_owners(coordinator, key);
-    const member_set accepted = answering(coordinator, writes_lose_one(owners.alive));
+    const member_set accepted = answering(coordinator, writes_lose_some(owners.alive));
     if (records == 0 || accepted == 0) {
         return;
     }

@@ -110,7 +110,7 @@ void act_back_up(struct cluster *cluster, struct server *server) {
 void act_restore(struct server *server) {
     char path[BACKUP_PATH_BYTES];
     directory_copy(backup_of(server, path), server->machine.data_dir);
-    server->kept_keys = 0;
+    server_lose_data(server);
 }
 
 void act_start(struct cluster *cluster, struct server *server, enum disk disk) {
@@ -125,7 +125,9 @@ void act_start(struct cluster *cluster, struct server *server, enum disk disk) {
     if (disk == DISK_MOVED || disk == DISK_NEW) {
         machine_connect(&cluster->fleet, machine);
     }
-    server->kept_keys = disk == DISK_KEPT || disk == DISK_MOVED ? server->kept_keys : 0;
+    if (disk != DISK_KEPT && disk != DISK_MOVED) {
+        server_lose_data(server);
+    }
     if (disk == DISK_RESTORED) {
         act_restore(server);
     } else if ((disk == DISK_WIPED || disk == DISK_NEW) && cluster->shape.has_data_dirs) {
@@ -200,6 +202,7 @@ static void shut_down(struct cluster *cluster, struct server *server, enum stop 
         ASSERT(status == HENGE_OK || status == HENGE_TIMEOUT);
         cluster_wait_ms(cluster, PREPARE_RESTART_MS);
     }
+    server->stopped_ns = cluster->fleet.now_ns;
     machine_stop(machine, stop == STOP_POWER ? MACHINE_OFF : MACHINE_IDLE);
 }
 

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { SEED_OPERATOR = 1, SEED_FLEET };
 /* The table also holds the members that have left recently. */
@@ -92,6 +93,7 @@ struct server *cluster_add(struct cluster *cluster, enum role role, const char *
     struct server *server = sim_zeroed(1, sizeof(*server));
     struct machine *machine = &server->machine;
     server->role = role;
+    server->disk_ns = cluster->fleet.now_ns;
     snprintf(machine->name, sizeof(machine->name), "%s%u", roles[role].prefix,
              cluster->servers_count);
     machine->label = "ours";
@@ -151,6 +153,16 @@ uint32_t cluster_count(const struct cluster *cluster, enum fate fate) {
         count += cluster->servers[i]->fate == fate;
     }
     return count;
+}
+
+bool cluster_has_namesake(const struct cluster *cluster, const struct server *server) {
+    for (uint32_t i = 0; i < cluster->servers_count; i++) {
+        const struct server *other = cluster->servers[i];
+        if (other != server && strcmp(other->machine.name, server->machine.name) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Assumes the worst: that no dead owner has been replaced unless it must have been. */

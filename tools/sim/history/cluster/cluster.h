@@ -45,6 +45,7 @@ struct server {
     bool may_be_dropped; /* it is dead, and needs no further substitute to stop counting */
     bool
         was_refilled; /* with a store: it was removed and its ranges refilled, without an eviction */
+    uint64_t disk_ns, stopped_ns; /* since when it has had its data, and when it last stopped */
     /* With a store, as bits: the keys that it owns for the majority, and those of which its disk
      * has had a complete copy, and has been an owner ever since. */
     uint64_t owned_keys, kept_keys;
@@ -96,12 +97,19 @@ __attribute__((format(printf, 2, 3))) void cluster_note(const struct cluster *cl
 /* The members that run on this side, oldest first. Side 0 is the operator's. */
 struct servers cluster_side(const struct cluster *cluster, uint32_t side);
 uint32_t cluster_count(const struct cluster *cluster, enum fate fate);
+/* Whether another machine has, or has had, the same name. */
+bool cluster_has_namesake(const struct cluster *cluster, const struct server *server);
 /* Whether side 0 has a majority for certain, even after `leaving` of its owners have left and
  * `dying` more have died. */
 bool cluster_keeps_majority(const struct cluster *cluster, uint32_t leaving, uint32_t dying);
 
 static inline bool server_is_owner(const struct server *server) {
     return server->role != ROLE_ROUTER;
+}
+
+static inline void server_lose_data(struct server *server) {
+    server->kept_keys = 0;
+    server->disk_ns = server->machine.fleet->now_ns;
 }
 
 static inline bool server_is_dead(const struct server *server) {

@@ -95,7 +95,7 @@ static bool covers(const struct henge_transfer_event *event, uint32_t key) {
 }
 
 /* Reads two complete sources or, if there are fewer, all sources, of which none may be down. */
-static bool read_sources(const struct engine *engine, struct fetch *fetch) {
+static bool read_sources(struct engine *engine, struct fetch *fetch) {
     const struct henge_view *view;
     struct henge_transfer_event event;
     const enum henge_status status = henge_transfers_find(engine->transfers, fetch->id, &event);
@@ -106,7 +106,9 @@ static bool read_sources(const struct engine *engine, struct fetch *fetch) {
     henge_reader_begin(engine->machine->reader, &view);
     for (uint32_t i = 0; i < event.sources_count && complete < event.sources_needed; i++) {
         const struct engine *source = engine_reach(engine, view, event.sources[i]);
-        if (!engine_is_accepted(source)) {
+        const uint32_t percent = engine->options.timeout_percent;
+        if (!engine_is_accepted(source) ||
+            (percent > 0 && random_below(&engine->random, 100) < percent)) {
             down++;
             continue;
         }
@@ -225,6 +227,13 @@ uint64_t engine_poll(struct machine *machine) {
     take_node_events(engine);
     if (engine->has_lost_name || engine->is_refused || engine->is_hung) {
         return UINT64_MAX;
+    }
+    if (engine->transfers == NULL && engine->options.awaits_majority) {
+        if (!henge_node_has_majority(machine->node)) {
+            return now_of(engine) + RETRY_MS * NS_PER_MS;
+        }
+        engine->options.awaits_majority = false;
+        engine->due_ns = within_ms(engine, LOAD_MS_MAX);
     }
     if (engine->transfers == NULL) {
         if (now_of(engine) < engine->due_ns) {

@@ -24,8 +24,10 @@ static inline void row_merge(struct row *row, struct row other) {
 
 struct engine_options {
     uint64_t seed;
-    uint32_t fetch_ms; /* the longest that one fetch takes */
+    uint32_t fetch_ms;        /* the longest that one fetch takes */
+    uint32_t timeout_percent; /* of its attempts to read a source fail */
     bool declares_quorum;
+    bool awaits_majority; /* before it creates its transfers */
 };
 
 struct fetch {

@@ -82,7 +82,7 @@ static struct server *add_member(struct cluster *cluster) {
     return act_add(cluster, ROLE_PLAIN, emptiest_zone(cluster, ROLE_PLAIN), 0);
 }
 
-static void drain(struct cluster *cluster, struct server *server) {
+void procedure_begin_drain(struct cluster *cluster, struct server *server) {
     struct henge_node *node = machine_node(&server->machine);
     cluster_note(cluster, "  henge drain on %s", server->machine.name);
     enum henge_status status = henge_node_set_ring_state(node, HENGE_RING_DRAINING);
@@ -96,7 +96,7 @@ static bool is_drained(const struct server *server) {
     return engine->is_drained && henge_transfers_waits_for(engine->transfers, NULL, 0) == 0;
 }
 
-static void finish_drain(struct cluster *cluster, struct server *server) {
+void procedure_finish_drain(struct cluster *cluster, struct server *server) {
     const struct servers one = {.count = 1, .all = {server}};
     struct gate_answer answer = {.allowed.count = 0};
     for (uint32_t waited = 0; waited < STORE_PATIENCE; waited++) {
@@ -129,18 +129,18 @@ static void scale_in(struct cluster *cluster) {
     struct server *server = any_member(cluster);
     cluster_note(cluster, "scale in, during restarts");
     store_pin_owners(store_of(cluster));
-    drain(cluster, server);
+    procedure_begin_drain(cluster, server);
     /* The drain is saved on the disk. */
     restart_all(cluster, some_members(cluster, 2, NULL), DISK_KEPT);
     store_unpin_owners(store_of(cluster));
-    finish_drain(cluster, server);
+    procedure_finish_drain(cluster, server);
 }
 
 void procedure_remove_and_reboot(struct cluster *cluster) {
     struct server *server = any_member(cluster);
     cluster_note(cluster, "remove a member, whose host then reboots");
-    drain(cluster, server);
-    finish_drain(cluster, server);
+    procedure_begin_drain(cluster, server);
+    procedure_finish_drain(cluster, server);
     store_review(store_of(cluster));
     if (cluster->findings.mask != 0) {
         return;
@@ -149,7 +149,7 @@ void procedure_remove_and_reboot(struct cluster *cluster) {
     cluster_wait(cluster, between(&cluster->random, 0, DEAD_SHOWN_PERIODS + 10));
     act_start(cluster, server, between(&cluster->random, DISK_KEPT, DISK_MOVED));
     cluster_wait(cluster, between(&cluster->random, 5, 20));
-    finish_drain(cluster, server);
+    procedure_finish_drain(cluster, server);
 }
 
 void procedure_cancel_join(struct cluster *cluster) {
@@ -163,9 +163,9 @@ void procedure_cancel_join(struct cluster *cluster) {
     if (store_has_place(store_of(cluster), server)) {
         store_unpin_owners(store_of(cluster)); /* it had little to fetch */
     }
-    drain(cluster, server);
+    procedure_begin_drain(cluster, server);
     cluster_wait(cluster, between(&cluster->random, 1, 10));
-    finish_drain(cluster, server);
+    procedure_finish_drain(cluster, server);
 }
 
 /* Faults. */
@@ -229,6 +229,8 @@ static void roll_out_in_outage(struct cluster *cluster) {
         gate_await(store_of(cluster), &one, 0, 0, &answer);
         restart(cluster, &answer.allowed, any_disk(cluster));
     }
+    /* A member that was removed rejoins, which is a change that ok-to-stop could not foresee. */
+    store_of(cluster)->has_outage |= !store_has_place(store_of(cluster), victim);
     if (is_crash) {
         act_start(cluster, victim, any_disk(cluster));
     } else {

@@ -18,6 +18,9 @@ void procedure_remove_and_reboot(struct cluster *cluster);
 void procedure_cancel_join(struct cluster *cluster);
 /* A member is partitioned for longer than the removal delay, and returns. */
 void procedure_return_removed(struct cluster *cluster);
+/* The two halves of a drain. The second waits for DRAINED and for ok-to-stop, and then leaves. */
+void procedure_begin_drain(struct cluster *cluster, struct server *server);
+void procedure_finish_drain(struct cluster *cluster, struct server *server);
 /* Draws one of those, or a rollout during a join, a drain or an outage. */
 void procedure_run_any(struct cluster *cluster);
 

@@ -24,14 +24,52 @@ void step_take_down(struct cluster *cluster, struct server *server) {
     }
 }
 
+void step_hang(struct cluster *cluster, struct server *server) {
+    cluster_note(cluster, "  the engine of %s hangs, while its node runs", server->machine.name);
+    engine_of(server)->is_hung = true;
+    server->fate = FATE_AWAY;
+}
+
 void step_bring_back(struct cluster *cluster) {
     act_reconnect(cluster);
     for (uint32_t i = 0; i < cluster->servers_count; i++) {
+        if (cluster->servers[i]->fate == FATE_AWAY && engine_of(cluster->servers[i]) != NULL) {
+            act_stop(cluster, cluster->servers[i], STOP_KILL);
+        }
         if (cluster->servers[i]->fate == FATE_AWAY) {
             act_start(cluster, cluster->servers[i],
                       between(&cluster->random, DISK_KEPT, DISK_MOVED));
         }
     }
+}
+
+void step_begin_outage(struct cluster *cluster, const char *title) {
+    cluster_note(cluster, "%s", title);
+    store_of(cluster)->has_outage = true;
+    for (uint32_t i = 0; i < cluster->servers_count; i++) {
+        cluster->servers[i]->may_lack_vote = false;
+    }
+}
+
+void step_wait_up_to(struct cluster *cluster, uint32_t periods) {
+    cluster_wait_ms(cluster, between(&cluster->random, 0, periods * cluster->shape.period_ms));
+}
+
+void step_crash(struct cluster *cluster, struct server *server) {
+    act_crash(cluster, server, between(&cluster->random, STOP_KILL, STOP_POWER));
+}
+
+/* Without one more owner, the other copies would hide a wrong one. */
+void step_maybe_take_down(struct cluster *cluster, const struct server *except) {
+    if (chance(&cluster->random, 50)) {
+        step_take_down(cluster, some_members(cluster, 1, except).all[0]);
+    }
+}
+
+void step_end_outage(struct cluster *cluster) {
+    store_judge_availability(store_of(cluster));
+    step_wait_up_to(cluster, 10);
+    step_bring_back(cluster);
 }
 
 void step_restart(struct cluster *cluster, struct servers servers) {
@@ -118,12 +156,12 @@ static bool is_admitted(const struct store *store, const struct server *server) 
 }
 
 void step_declare_disk(struct cluster *cluster, struct server *server, const struct row *rows) {
-    if (chance(&cluster->random, 35)) {
+    if (chance(&cluster->random, 40)) {
         store_start_restored(store_of(cluster), server, rows);
     } else {
         cluster_note(cluster, "  erase the keys of %s", server->machine.name);
         engine_erase_disk(&server->machine);
-        server->kept_keys = 0;
+        server_lose_data(server);
         act_start(cluster, server, DISK_KEPT);
     }
 }
@@ -144,8 +182,23 @@ static void handle_refusal(struct cluster *cluster, struct server *server,
                      server->machine.name);
     }
     act_stop(cluster, server, STOP_KILL);
+    /* A machine that had been given up may stay off, and must not need another eviction. */
+    if (store->is_strict && !cluster_has_namesake(cluster, server) &&
+        chance(&cluster->random, 30)) {
+        server->fate = FATE_REPLACED;
+        server->was_refilled = false;
+        return;
+    }
     cluster_wait(cluster, between(&cluster->random, 0, 5));
     step_declare_disk(cluster, server, rows);
+    /* A disk with the only copies of some writes may fail before it has handed them off. */
+    if (admission == MUST_REFUSE && chance(&cluster->random, 30)) {
+        step_wait_up_to(cluster, 5);
+        step_crash(cluster, server);
+        step_await_removal(cluster, server);
+        cluster_wait(cluster, COLLECTION_PERIODS);
+        act_start(cluster, server, DISK_KEPT);
+    }
 }
 
 void step_admit(struct cluster *cluster, struct server *server, enum admission admission) {
@@ -181,9 +234,28 @@ void step_admit(struct cluster *cluster, struct server *server, enum admission a
     }
 }
 
-void step_boot_old_disk(struct cluster *cluster, struct server *server, enum admission admission) {
-    server->owned_keys = server->kept_keys = 0;
+/* Whether a member that is up has known the server. */
+static bool is_remembered(const struct cluster *cluster, const struct server *server) {
+    const struct servers side = cluster_side(cluster, 0);
+    for (uint32_t i = 0; i < side.count; i++) {
+        if (side.all[i]->disk_ns < server->stopped_ns) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void step_boot(struct cluster *cluster, struct server *server) {
+    server_lose_data(server);
+    server->owned_keys = 0;
     store_of(cluster)->tracked_rings = 0;
     act_start(cluster, server, between(&cluster->random, DISK_KEPT, DISK_MOVED));
+}
+
+void step_boot_old_disk(struct cluster *cluster, struct server *server, enum admission admission) {
+    if (admission == MUST_ADMIT && !is_remembered(cluster, server)) {
+        admission = MAY_REFUSE;
+    }
+    step_boot(cluster, server);
     step_admit(cluster, server, admission);
 }

@@ -6,14 +6,28 @@
 #include "tools/sim/history/cluster/actions.h"
 #include "tools/sim/history/store/store.h"
 
-/* In periods: long enough to be declared dead, also under packet loss. */
-enum { DEATH_PERIODS = 20 };
+enum {
+    OUTAGE_MEMBERS_MAX = 8,
+    DEATH_PERIODS = 20,     /* to be declared dead, also under packet loss */
+    COLLECTION_PERIODS = 25 /* for clients to delete keys, and engines to drop the tombstones */
+};
 
 /* What a strict store must do with an old disk. */
 enum admission { MUST_ADMIT, MAY_REFUSE, MUST_REFUSE };
 
+/* From here until the next review, keys may lack a quorum. */
+void step_begin_outage(struct cluster *cluster, const char *title);
+/* Judges what can be read, and then calls step_bring_back. */
+void step_end_outage(struct cluster *cluster);
+void step_wait_up_to(struct cluster *cluster, uint32_t periods);
+
+void step_crash(struct cluster *cluster, struct server *server);
 /* Crashes, partitions or suspends the member, until step_bring_back. */
 void step_take_down(struct cluster *cluster, struct server *server);
+/* In half of the cases, does that to a random member. */
+void step_maybe_take_down(struct cluster *cluster, const struct server *except);
+/* Its engine stops polling until step_bring_back restarts it. */
+void step_hang(struct cluster *cluster, struct server *server);
 /* Reconnects all members, and starts those that are away, with their disks. */
 void step_bring_back(struct cluster *cluster);
 /* Restarts these members with their disks, and judges what can be read afterwards. */
@@ -36,7 +50,8 @@ void step_declare_disk(struct cluster *cluster, struct server *server, const str
 /* Boots a machine that is no longer an owner with its old disk, and perhaps crashes it while it
  * deletes. If the disk is refused, step_declare_disk follows. */
 void step_boot_old_disk(struct cluster *cluster, struct server *server, enum admission admission);
-/* The same for one that is running already. */
+/* The two halves of that. */
+void step_boot(struct cluster *cluster, struct server *server);
 void step_admit(struct cluster *cluster, struct server *server, enum admission admission);
 
 #endif

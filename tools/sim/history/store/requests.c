@@ -52,7 +52,7 @@ bool request_write(const struct engine *via, uint32_t key, struct row change, ui
     uint32_t current = 0, next = 0;
     for (uint32_t i = 0; i < replicas.count; i++) {
         const struct replica *replica = &replicas.all[i];
-        if (i != lost && rings_of(replica->engine) == rings_of(via)) {
+        if ((lost >> i & 1) == 0 && rings_of(replica->engine) == rings_of(via)) {
             engine_merge(replica->engine, key, change);
             current += replica->is_current;
             next += replica->is_next;

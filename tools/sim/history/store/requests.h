@@ -10,8 +10,8 @@ struct answer {
     uint64_t always, sometimes; /* the records that every quorum returns, and that any does */
 };
 
-/* Merges `change` into the key's row, and returns whether that is acknowledged. The message to the
- * replica at position `lost` does not arrive, if there is one. */
+/* Merges `change` into the key's row, and returns whether that is acknowledged. `lost` has a bit
+ * for each replica that the message does not reach, by its position in the route. */
 bool request_write(const struct engine *via, uint32_t key, struct row change, uint32_t lost);
 /* Returns false without a quorum. */
 bool request_read(const struct engine *via, uint32_t key, struct answer *answer_out);

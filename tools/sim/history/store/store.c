@@ -108,6 +108,15 @@ void store_await_place(struct store *store, const struct server *server) {
 
 /* Clients. */
 
+/* With a pending owner, a write that misses two replicas can still have both of its quorums. */
+static uint32_t draw_losses(struct store *store) {
+    uint32_t lost = 1U << between(&store->random, 0, LOST_POSITIONS - 1);
+    if (store->cluster->shape.declarers != NO_QUORUM_STORE && chance(&store->random, 50)) {
+        lost |= 1U << STORE_REPLICAS;
+    }
+    return lost;
+}
+
 static void write_next(struct store *store, const struct engine *via, uint32_t lost) {
     const uint32_t key = store->writes_sent % STORE_KEYS;
     const uint64_t bit = UINT64_C(1) << store->writes_sent / STORE_KEYS;
@@ -127,14 +136,15 @@ static void delete_some(struct store *store, const struct engine *via, uint32_t 
         records |= (uint64_t)chance(&store->random, 25) << i;
     }
     store->acknowledged[key] &= ~records; /* even a failed delete may take effect */
+    store->given_up[key] &= ~records;
+    store->salvaged[key] &= ~records;
     if (records != 0 && request_write(via, key, (struct row){.tombstones = records}, lost)) {
         store->deleted[key] |= records;
         store->counts.deletes++;
     }
 }
 
-/* The best evidence that an engine without the option has, although it is not enough. */
-static bool seems_idle(const struct store *store) {
+bool store_seems_idle(const struct store *store) {
     const struct servers side = cluster_side(store->cluster, 0);
     for (uint32_t i = 0; i < side.count; i++) {
         const struct engine *engine = engine_of(side.all[i]);
@@ -147,7 +157,7 @@ static bool seems_idle(const struct store *store) {
 }
 
 static void collect(struct store *store, const struct engine *via) {
-    const bool guesses = store->may_guess && !via->options.declares_quorum && seems_idle(store);
+    const bool guesses = store->may_guess && !via->options.declares_quorum && store_seems_idle(store);
     for (uint32_t key = 0; key < STORE_KEYS && engine_is_open(via); key++) {
         const uint64_t dropped = request_collect(via, key, guesses);
         store->deleted[key] |= dropped;
@@ -220,7 +230,7 @@ static void run_quorum_clients(struct store *store) {
         return;
     }
     if (store->ticks % TICKS_PER_DELETE == 1) {
-        delete_some(store, via, between(&store->random, 0, LOST_POSITIONS - 1));
+        delete_some(store, via, draw_losses(store));
     } else if (store->ticks % TICKS_PER_COLLECTION == 3) {
         collect(store, via);
     }
@@ -246,7 +256,7 @@ static void run_clients(struct store *store) {
     if (++store->ticks % TICKS_PER_WRITE == 0 && store->writes_sent < WRITES_MAX) {
         const struct engine *via = any_engine(store);
         if (via != NULL) {
-            write_next(store, via, between(random, 0, LOST_POSITIONS - 1));
+            write_next(store, via, draw_losses(store));
         }
     }
     if (store->cluster->shape.declarers != NO_QUORUM_STORE) {
@@ -262,6 +272,7 @@ void store_give_up(struct store *store) {
         for (uint32_t i = 0; i < side.count; i++) {
             row_merge(&left, engine_of(side.all[i])->rows[key]);
         }
+        store->given_up[key] |= store->acknowledged[key] & ~left.records;
         store->acknowledged[key] &= left.records;
         store->deleted[key] &= ~left.records;
     }
@@ -271,9 +282,10 @@ void store_start_restored(struct store *store, struct server *server, const stru
     cluster_note(store->cluster, "  vouch for the disk of %s", server->machine.name);
     for (uint32_t key = 0; key < STORE_KEYS; key++) {
         store->revivable[key] |= rows[key].records & ~store->acknowledged[key];
+        store->salvaged[key] |= rows[key].records & store->given_up[key];
     }
     engine_vouch_for_disk(&server->machine);
-    server->kept_keys = 0;
+    server_lose_data(server);
     act_start(store->cluster, server, DISK_KEPT);
 }
 
@@ -340,9 +352,11 @@ void store_review(struct store *store) {
         }
     }
     for (uint32_t key = 0; key < STORE_KEYS; key++) {
-        if ((store->acknowledged[key] & ~stored[key]) != 0) {
+        const uint64_t lost = (store->acknowledged[key] | store->salvaged[key]) & ~stored[key];
+        store->salvaged[key] = 0;
+        if (lost != 0) {
             store_report(store, FINDING_WRITE_LOST, "no owner of key %u has the writes %#" PRIx64,
-                         key, store->acknowledged[key] & ~stored[key]);
+                         key, lost);
         }
         if (!read_key(store, engine_of(side.all[key % side.count]), key)) {
             store_report(store, FINDING_QUORUM_LOST, "a read of key %u fails when idle", key);
@@ -357,7 +371,9 @@ static void *start(void *context, struct machine *machine) {
     struct store *store = context;
     const enum declarers declarers = store->cluster->shape.declarers;
     struct engine_options options = {.seed = random_below(&store->random, UINT32_MAX),
-                                     .fetch_ms = store->fetch_ms};
+                                     .fetch_ms = store->fetch_ms,
+                                     .timeout_percent = declarers != NO_QUORUM_STORE ? 10 : 0,
+                                     .awaits_majority = store->awaits_majority};
     /* A member may gain or lose the option whenever it restarts. */
     options.declares_quorum =
         declarers == DECLARERS_ALL || (declarers == DECLARERS_SOME && chance(&store->random, 70));
@@ -387,7 +403,7 @@ void store_found(struct store *store) {
     act_found(store->cluster);
     store_settle(store);
     while (store->writes_sent < STORE_KEYS) {
-        write_next(store, engine_of(store->cluster->servers[0]), LOST_POSITIONS);
+        write_next(store, engine_of(store->cluster->servers[0]), 0);
     }
     store->has_clients = true;
 }

@@ -29,14 +29,17 @@ struct store {
     bool has_clients;
     /* It is held to the guarantees of a declared quorum, whether or not its engines declare one. */
     bool is_strict;
-    bool may_guess;  /* engines without the option drop tombstones when all seem idle */
-    bool has_outage; /* keys may lack a quorum until the next review */
+    bool may_guess;       /* engines without the option drop tombstones when all seem idle */
+    bool awaits_majority; /* an option of the engines that start now */
+    bool has_outage;      /* keys may lack a quorum until the next review */
     uint32_t ticks, writes_sent;
     /* The records that a read must return, and those that it must not. */
     uint64_t acknowledged[STORE_KEYS], deleted[STORE_KEYS];
     uint64_t
-        revivable[STORE_KEYS];   /* deleted records on a disk for which the operator has vouched */
-    size_t founded_bytes;        /* the most that one member's transfers had saved at the start */
+        revivable[STORE_KEYS]; /* deleted records on a disk for which the operator has vouched */
+    size_t founded_bytes;      /* the most that one member's transfers had saved at the start */
+    /* Writes that an eviction has given up, and those of them that a restored disk must deliver. */
+    uint64_t given_up[STORE_KEYS], salvaged[STORE_KEYS];
     uint64_t tracked_rings;      /* for copies_track */
     uint64_t pinned_owners;      /* a digest of all keys' owners; 0: they may change */
     uint64_t pinned_fingerprint; /* of the last ring that was found to match it */
@@ -50,6 +53,8 @@ void store_found(struct store *store);
 /* Whether the values have bits left for the writes of another procedure. */
 bool store_has_capacity(const struct store *store);
 
+/* Whether no member on side 0 fetches or waits for another. Some may have ranges to delete. */
+bool store_seems_idle(const struct store *store);
 /* Waits until the members on side 0 are ACTIVE and complete, and agree on the ring. */
 void store_settle(struct store *store);
 /* Settles the cluster, unpins the owners, and reads back every key. */
