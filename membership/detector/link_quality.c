@@ -32,7 +32,7 @@ enum outcome {
     OUTCOME_DEAD           /* streamed, by a peer that considers this node dead */
 };
 
-/* A peer has rejected this node if it answered only over a stream, and does not consider it ALIVE. */
+/* The peer has answered only over a stream, and does not consider this node ALIVE. */
 static bool is_rejection(uint8_t outcome) {
     return outcome >= OUTCOME_SUSPECT;
 }
