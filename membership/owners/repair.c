@@ -55,10 +55,10 @@ static void back_off(struct owners *owners) {
     struct repair *repair = &owners->repair;
     const uint32_t longest =
         owners->side.cluster.has_majority ? INTERVAL_PERIODS_MAX : INTERVAL_PERIODS_MINORITY;
-    repair->due_ns = next_due_ns(owners);
     if (owners->phase == PHASE_INFORMED) {
         repair->interval_periods = min_of(2 * repair->interval_periods, longest);
     }
+    repair->due_ns = next_due_ns(owners);
 }
 
 /* Returns the longest-running of a few random ALIVE members, or NO_SLOT. */
