@@ -100,6 +100,7 @@ void owners_step(struct owners *owners, const struct owners_context *context) {
     majority_step(owners, context->watermark_ns, &context->claim);
     repair_step(owners);
     storage_policy_step(owners);
+    saving_step(owners);
 }
 
 uint64_t owners_deadline(const struct owners *owners) {

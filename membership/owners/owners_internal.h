@@ -51,8 +51,9 @@ struct owners {
     struct repair repair;
     struct expiry expiry;
     struct owner_removals removals;
-    struct saved_votes *saved; /* NULL once this node is informed */
-    bool has_saved_ring;       /* its version also covers the members that are restored with it */
+    struct saved_votes *saved;           /* NULL once this node is informed */
+    uint64_t members_digest, changed_ns; /* of the owners; when that last changed */
+    bool has_saved_ring; /* its version also covers the members that are restored with it */
     enum phase phase;
     bool knows_side;      /* a peer that can tell has answered */
     uint64_t waiting_ns;  /* when one last did, or else when the fetching began */
@@ -89,6 +90,10 @@ uint64_t majority_since(const struct owners *owners);
 void majority_follow(struct owners *owners);
 void majority_step(struct owners *owners, uint64_t watermark_ns, const struct wire_claim *claim);
 uint64_t majority_deadline(const struct owners *owners);
+
+/* saving.c */
+
+void saving_step(struct owners *owners);
 
 /* storage_policy.c */
 

@@ -9,6 +9,7 @@
  *     u64  when a majority last confirmed the list, in ms since 1970, or 0
  *     u64  when it last forgot an owner, or 0
  *     u64  when its last break began, u64 when that ended; 0 for none
+ *     u64  when it was saved
  *     ...  for each owner, including this node, and each dead member:
  *          u64  name hash
  *          u64  role hash
@@ -24,7 +25,7 @@
 
 struct saved_votes {
     struct list_version version;
-    uint64_t ring_hash;
+    uint64_t ring_hash, saved_ms;
     uint32_t unrestored; /* the other owners that have not been completed yet */
     bool is_foreign;     /* it is another cluster's, and has no members */
     struct map by_name;  /* maps a name hash to an index of `members` */

@@ -29,6 +29,22 @@ static uint64_t hash_of(const struct member *member) {
     return hash64_seeded(&record->address, sizeof(record->address), hash);
 }
 
+void saving_step(struct owners *owners) {
+    const uint64_t digest = hash64_pair(owners->list.live_digest, owners->list.missing_digest);
+    if (digest != owners->members_digest) {
+        owners->members_digest = digest;
+        owners->changed_ns = owners->state->now_ns;
+    }
+}
+
+/* Only a date that is well after a change lets the list supersede the versions before it. A power
+ * failure leaves no time to save one, so the list is saved once more when that time has passed. */
+static bool is_clear_of_change(const struct owners *owners) {
+    const struct node_state *state = owners->state;
+    return node_state_has_current_list(state) && !MUTANT(SAVED_ONLY_AT_CHANGE) &&
+           state->now_ns - owners->changed_ns > node_state_settling_ns(state);
+}
+
 uint64_t owners_saved_digest(const struct owners *owners) {
     const struct node_state *state = owners->state;
     uint64_t digest = 0;
@@ -36,7 +52,8 @@ uint64_t owners_saved_digest(const struct owners *owners) {
          slot++) {
         digest += is_saved(state, slot) ? hash_of(member_at(state, slot)) : 0;
     }
-    return digest + saved_votes_digest(state);
+    const uint64_t votes = saved_votes_digest(state);
+    return digest + (votes != 0 && is_clear_of_change(owners) ? hash64_pair(votes, 1) : votes);
 }
 
 static struct update update_of(const struct node_state *state, uint32_t slot) {
@@ -137,9 +154,14 @@ bool owners_restore_missing(struct owners *owners, const struct missing_member *
     }
     struct missing_member completed = *member;
     const uint64_t digest = list->missing_digest;
-    /* An owner that the votes lack has joined since they were saved. */
+    /* An owner that the votes lack has departed before they were saved, or has joined since. */
     if (has_votes(owners) && !saved_votes_complete(owners->saved, &completed) &&
         !MUTANT(UNSAVED_OWNER_VOTES)) {
+        const uint64_t started_ms = member->id.generation;
+        if (member->has_weight && started_ms != 0 && started_ms < owners->saved->saved_ms &&
+            !MUTANT(DEPARTED_OWNER_IS_NEWCOMER)) {
+            return true;
+        }
         completed.is_confirmed = false;
     }
     if (!owner_list_add(list, owners->state, &completed, "the saved list has it")) {

@@ -154,7 +154,7 @@ static size_t get_down(int host, struct henge_down_member *members_out) {
     return count;
 }
 
-static void save_members(int host) {
+void remember_members(int host) {
     struct machine *machine = &machines[host];
     struct henge_reader *reader;
     const struct henge_view *view;
@@ -180,7 +180,7 @@ static void save_members(int host) {
 
 void crash(unsigned set) {
     FOR_EACH(host, set) {
-        save_members(host);
+        remember_members(host);
     }
     FOR_EACH(host, set) {
         host_stop(host);
@@ -189,7 +189,7 @@ void crash(unsigned set) {
 
 void leave(unsigned set) {
     FOR_EACH(host, set) {
-        save_members(host);
+        remember_members(host);
         cr_assert_eq(henge_node_leave(hosts[host].node, HOSTS_WAIT_MS), HENGE_OK);
         host_stop(host);
     }

@@ -32,6 +32,8 @@ void restart(unsigned set, int seed);
 /* Starts a new cluster, and waits until it has confirmed its list. */
 void form(unsigned set);
 void join(int host, int seed);
+/* Notes the members for `restart`. A crash and a leave do that too. */
+void remember_members(int host);
 void crash(unsigned set);
 void leave(unsigned set);
 /* Replaces h1 to h3 with h4 to h6, and those with h7 to h9, one at a time. */

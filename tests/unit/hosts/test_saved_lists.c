@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+enum { PATH_BYTES = 160 };
+
 static void init(void) {
     operator_begin();
     use_data_dirs();
@@ -184,19 +186,21 @@ Test(saved_lists, a_date_in_the_future_does_not_make_a_list_newer) {
     expect_missing(running(), missing);
 }
 
-/* A crash, or an earlier release, can leave one file as it is now and update the others. */
+static void kept_path(int host, const char *suffix, char path_out[PATH_BYTES]) {
+    snprintf(path_out, PATH_BYTES, "%s.kept", path_of(host, suffix));
+}
+
+/* A crash, or an earlier release, can leave a file as it is now. revert_file brings that back. */
 static void keep_file(int host, const char *suffix) {
-    char kept[128];
-    crash(HOST(host));
-    snprintf(kept, sizeof(kept), "%s", path_of(host, "kept"));
+    char kept[PATH_BYTES];
+    kept_path(host, suffix, kept);
+    cr_assert_eq(henge_node_maintain(hosts[host].node), HENGE_OK);
     cr_assert_eq(link(path_of(host, suffix), kept), 0);
-    restart(HOST(host), __builtin_ctz(running()));
-    settle();
 }
 
 static void revert_file(int host, const char *suffix) {
-    char kept[128];
-    snprintf(kept, sizeof(kept), "%s", path_of(host, "kept"));
+    char kept[PATH_BYTES];
+    kept_path(host, suffix, kept);
     cr_assert_eq(rename(kept, path_of(host, suffix)), 0);
 }
 
@@ -229,4 +233,60 @@ Test(saved_lists, an_owner_that_older_votes_lack_is_a_newcomer) {
     restart(minority, 0);
     settle();
     cr_assert_eq(with_majority(), 0);
+}
+
+/* h0 has saved the leave of h3 in its votes, but not yet in its members. */
+Test(saved_lists, an_owner_that_newer_votes_lack_has_departed) {
+    form(HOSTS(0, 3));
+    remember_members(0);
+    leave(HOST(3));
+    run(SECOND);
+    host_stop(0);
+    settle();
+    crash(HOSTS(1, 2));
+    restart(HOSTS(1, 2), 1);
+    settle();
+    restart(HOST(0), 1);
+    settle();
+    expect_missing(running(), 0);
+}
+
+/* Saves the files every second, as a node with threads does. */
+static void run_maintained(uint64_t ms) {
+    for (uint64_t passed_ms = 0; passed_ms < ms; passed_ms += SECOND) {
+        run(SECOND);
+        for (int host = 0; host < HOSTS_MAX; host++) {
+            cr_assert(hosts[host].node == NULL ||
+                      henge_node_maintain(hosts[host].node) == HENGE_OK);
+        }
+    }
+}
+
+/* Unlike a crash in these tests, it saves nothing. */
+static void power_off(int host) {
+    keep_file(host, "votes");
+    keep_file(host, "owners");
+    crash(HOST(host));
+    revert_file(host, "votes");
+    revert_file(host, "owners");
+}
+
+/* h3 and h4 are evicted soon after h4 has joined, so all lists have changed at about one time. */
+Test(saved_lists, a_power_failure_undoes_no_eviction) {
+    use_storage_policy();
+    form(HOSTS(0, 3));
+    start(HOST(4), 0);
+    run_maintained(2 * SECOND);
+    power_off(3);
+    power_off(4);
+    run_maintained(15 * SECOND);
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h3"), HENGE_OK);
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h4"), HENGE_OK);
+    run_maintained(MINUTE);
+    for (int host = 0; host <= 2; host++) {
+        power_off(host);
+    }
+    start(HOSTS(0, 3), 0);
+    settle();
+    expect_missing(running(), 0);
 }
