@@ -61,12 +61,6 @@ void disk_close(struct disk *disk) {
     mdb_env_close(disk->env);
 }
 
-size_t disk_count(const struct disk *disk) {
-    MDB_stat stat;
-    check(mdb_env_stat(disk->env, &stat));
-    return stat.ms_entries;
-}
-
 /* --- Single records --- */
 
 /* The result points into `space`. */
@@ -181,4 +175,30 @@ void disk_erase_span(const struct disk *disk, MDB_txn *txn, struct span span) {
         mdb_cursor_close(scan.cursor);
         has_more = scan.span.last != span.last;
     }
+}
+
+/* --- The whole database --- */
+
+/* It is shorter than a hash, so it sorts before every record. */
+static MDB_val used_mark = {.mv_size = 1, .mv_data = ""};
+
+size_t disk_count(const struct disk *disk) {
+    MDB_stat stat;
+    MDB_txn *txn = begin(disk, MDB_RDONLY);
+    check(mdb_stat(txn, disk->table, &stat));
+    const bool has_mark = find(disk, txn, used_mark).size > 0;
+    mdb_txn_abort(txn);
+    return stat.ms_entries - has_mark;
+}
+
+bool disk_is_new(const struct disk *disk) {
+    MDB_stat stat;
+    check(mdb_env_stat(disk->env, &stat));
+    return stat.ms_entries == 0;
+}
+
+void disk_mark_used(const struct disk *disk) {
+    MDB_txn *txn = disk_begin(disk);
+    check(mdb_put(txn, disk->table, &used_mark, &used_mark, 0));
+    disk_commit(txn);
 }

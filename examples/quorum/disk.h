@@ -23,6 +23,11 @@ struct span {
 void disk_open(struct disk *disk, const char *directory);
 void disk_close(struct disk *disk);
 
+/* A database is new until it has a record or has been marked as used. The mark distinguishes a
+ * member that happens to have no keys from one that has lost them. */
+bool disk_is_new(const struct disk *disk);
+void disk_mark_used(const struct disk *disk);
+
 /* Returns the number of records, including tombstones. */
 size_t disk_count(const struct disk *disk);
 

@@ -103,11 +103,12 @@ static struct henge_node *open_node(const struct henge_config *config,
     return node;
 }
 
-/* Transfers must not start before the node has found its cluster, or an empty member would take
- * itself for the only owner of all keys. Returns false if a signal comes first. */
-static bool await_cluster(const struct henge_node *node, const sigset_t *signals) {
+/* An empty member that has not found its cluster would take itself for the only owner of all keys.
+ * Any other must not wait, because its transfers have to see the evictions with which an operator
+ * restores a lost majority. Returns false if a signal comes first. */
+static bool await_cluster(const struct store *store, const sigset_t *signals) {
     const struct timespec interval = {.tv_nsec = 100L * 1000 * 1000};
-    while (!henge_node_has_majority(node)) {
+    while (disk_is_new(&store->disk) && !henge_node_has_majority(store->node)) {
         if (sigtimedwait(signals, NULL, &interval) > 0) {
             return false;
         }
@@ -155,7 +156,7 @@ int main(int argc, char **argv) {
     disk_open(&store.disk, config.data_dir);
     struct henge_admin *admin = admin_open(&store, &config, &log);
 
-    if (await_cluster(store.node, &signals)) {
+    if (await_cluster(&store, &signals)) {
         store.listener = http_listen(&address);
         serve(&store, &signals);
     }

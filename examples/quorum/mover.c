@@ -34,7 +34,7 @@ struct henge_transfers *mover_create_transfers(const struct store *store) {
                                                     .replicas = REPLICAS,
                                                     .fetches_max = 1,
                                                     .keep_ms = KEEP_MS,
-                                                    .is_empty = disk_count(&store->disk) == 0,
+                                                    .is_empty = disk_is_new(&store->disk),
                                                     .is_restored = store->is_restored,
                                                     .omits_arrived = true,
                                                     .has_quorum_writes = true};
@@ -146,7 +146,9 @@ void mover_run(struct worker *worker) {
         if (state == HENGE_TRANSFERS_REFUSED) {
             refuse_disk();
         }
-        if (state == HENGE_TRANSFERS_COMPLETE) {
+        if (!store->has_been_complete && state == HENGE_TRANSFERS_COMPLETE &&
+            henge_transfers_sees_majority(store->transfers)) {
+            disk_mark_used(&store->disk);
             store->has_been_complete = true;
         }
         if (fetch.is_active) {

@@ -138,7 +138,8 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_integration_test(page_tutorial_replication TIER ci
         SCRIPT page.py ARGUMENTS docs/tutorial-replication.md)
     henge_needs_installed_tree(page_tutorial page_tutorial_whole page_tutorial_replication)
-    henge_integration_test(page_tutorial_storage TIER ci SCRIPT page.py ARGUMENTS docs/tutorial-storage.md)
+    henge_integration_test(page_tutorial_storage TIER ci TIMEOUT 900
+        SCRIPT page.py ARGUMENTS docs/tutorial-storage.md)
     henge_needs_installed_tree(page_tutorial_storage)
     henge_waits(40 page_tutorial_storage)
     henge_integration_test(page_simulator TIER long SCRIPT page.py ARGUMENTS docs/simulator.md)
@@ -243,7 +244,7 @@ if(TARGET example_replica)
         ARGUMENTS $<TARGET_FILE:example_replica>)
     add_dependencies(integration_tests example_replica)
     henge_waits(5 replica_example)
-    henge_integration_test(quorum_example TIER ci SCRIPT quorum/maintenance.py
+    henge_integration_test(quorum_example TIER ci SANITIZED long TIMEOUT 900 SCRIPT quorum/maintenance.py
         ARGUMENTS $<TARGET_FILE:example_quorum>)
     henge_integration_test(quorum_example_long TIER long TIMEOUT 1800 SCRIPT quorum/maintenance.py
         ARGUMENTS $<TARGET_FILE:example_quorum> --long)

@@ -186,6 +186,26 @@ def check_evicted_disk(members, clients):
     clients.each(Client.read_all)
 
 
+def check_lost_majority(members):
+    """Of three members without keys, two are lost in a power cut, and then replaced."""
+    survivor, *lost = members
+    for member in members:
+        member.stop(signal.SIGTERM)
+    survivor.start()
+    lost[0].start()
+    until(lambda: request(survivor.host, "GET", "key")[0] != 404 and "two of three do not serve")
+    survivor.kill()
+    lost[0].kill()
+    survivor.start()
+    until(lambda: survivor.henge("info").returncode and "the survivor does not answer")
+    for member in lost:
+        until(lambda: (done := survivor.henge("evict", member.name)).returncode and done.stderr)
+    for member in lost:
+        shutil.rmtree(member.name)
+        member.start()
+    settle(members)
+
+
 def check_bad_requests(host):
     def status_of(text):
         with socket.create_connection((host, PORT)) as client:
@@ -216,6 +236,7 @@ def main():
         member.start()
     settle(members[:3])
     assert "only 2 would remain" in members[0].henge("drain").stderr
+    check_lost_majority(members[:3])
     for member in members[3:]:
         member.start()
     settle(members)
