@@ -37,8 +37,10 @@ henge_sim_test(data_oracle_storage_policy TIER ci
 henge_sim_test(data_oracle_delayed_drain TIER ci
     PROGRAM data_oracle ARGUMENTS --policy storage --seed 2739 --seeds 2)
 henge_seeds(seeds 10)
-henge_sim_test(data_oracle_quorum_some TIER ci SANITIZED long
-    PROGRAM data_oracle ARGUMENTS --quorum some --seeds ${seeds})
+foreach(who all some)
+    henge_sim_test(data_oracle_quorum_${who} TIER ci SANITIZED long
+        PROGRAM data_oracle ARGUMENTS --quorum ${who} --seeds ${seeds})
+endforeach()
 
 henge_seeds(seeds 60)
 henge_sim_test(data_oracle_managed TIER ci PROGRAM data_oracle ARGUMENTS --managed --seeds ${seeds})

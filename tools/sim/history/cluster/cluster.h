@@ -46,6 +46,7 @@ struct server {
     bool
         was_refilled; /* with a store: it was removed and its ranges refilled, without an eviction */
     uint64_t disk_ns, stopped_ns; /* since when it has had its data, and when it last stopped */
+    bool is_witness; /* with a store: it has had its data since the cluster was last settled */
     /* With a store, as bits: the keys that it owns for the majority, and those of which its disk
      * has had a complete copy, and has been an owner ever since. */
     uint64_t owned_keys, kept_keys;
@@ -109,6 +110,7 @@ static inline bool server_is_owner(const struct server *server) {
 
 static inline void server_lose_data(struct server *server) {
     server->kept_keys = 0;
+    server->is_witness = false;
     server->disk_ns = server->machine.fleet->now_ns;
 }
 

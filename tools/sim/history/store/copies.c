@@ -84,6 +84,18 @@ void copies_track(struct cluster *cluster, uint64_t *rings) {
     }
 }
 
+/* A member that was away must learn from a majority that it has been an owner throughout. */
+static bool has_witnesses(const struct cluster *cluster, const struct servers *side) {
+    uint32_t owners = 0, witnesses = 0;
+    for (uint32_t i = 0; i < cluster->servers_count; i++) {
+        owners += cluster->servers[i]->fate <= FATE_AWAY && cluster->servers[i]->owned_keys != 0;
+    }
+    for (uint32_t i = 0; i < side->count; i++) {
+        witnesses += side->all[i]->is_witness && side->all[i]->owned_keys != 0;
+    }
+    return 2 * witnesses > owners;
+}
+
 bool check_readable(struct cluster *cluster, struct detail *detail_out) {
     const struct servers side = cluster_side(cluster, 0), majority = majority_of(cluster);
     uint64_t once = 0, twice = 0;
@@ -101,7 +113,7 @@ bool check_readable(struct cluster *cluster, struct detail *detail_out) {
                  majority.count, side.count);
         return false;
     }
-    for (uint32_t i = 0; i < majority.count; i++) {
+    for (uint32_t i = 0; i < majority.count && has_witnesses(cluster, &side); i++) {
         const struct machine *via = &majority.all[i]->machine;
         for (uint32_t key = 0; key < STORE_KEYS; key++) {
             struct answer answer;

@@ -14,7 +14,7 @@ uint64_t keys_of(const struct machine *machine, const char *name);
 void copies_track(struct cluster *cluster, uint64_t *rings);
 
 /* Each member on side 0 that has a majority can read every key of which a quorum of owners are on
- * that side, and have kept their copies. */
+ * that side, and have kept their copies, unless too few owners remember the rings since. */
 check_function check_readable;
 /* henge_transfers_sees_majority equals henge_node_has_majority, on both sides. */
 check_function check_same_majority;

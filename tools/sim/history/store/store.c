@@ -157,7 +157,8 @@ bool store_seems_idle(const struct store *store) {
 }
 
 static void collect(struct store *store, const struct engine *via) {
-    const bool guesses = store->may_guess && !via->options.declares_quorum && store_seems_idle(store);
+    const bool guesses =
+        store->may_guess && !via->options.declares_quorum && store_seems_idle(store);
     for (uint32_t key = 0; key < STORE_KEYS && engine_is_open(via); key++) {
         const uint64_t dropped = request_collect(via, key, guesses);
         store->deleted[key] |= dropped;
@@ -328,6 +329,10 @@ static bool check_settled(struct cluster *cluster, struct detail *detail_out) {
 
 void store_settle(struct store *store) {
     (void)judge_require(store->cluster, check_settled, STORE_PATIENCE, FINDING_TRANSFERS_STUCK);
+    const struct servers side = cluster_side(store->cluster, 0);
+    for (uint32_t i = 0; i < side.count; i++) {
+        side.all[i]->is_witness = true;
+    }
 }
 
 void store_judge_availability(struct store *store) {
