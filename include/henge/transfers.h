@@ -155,18 +155,19 @@ enum henge_transfers_state {
      * requests, including other members' fetches. */
     HENGE_TRANSFERS_CHECKING = 0,
     /* Only with has_quorum_writes: the disk may have keys that have since been deleted, and writes
-     * that no other member has. It is neither read nor deleted. Reject all requests, and exit
-     * without a leave: the node has already left, unless its name now belongs to another disk. The
-     * log and the condition disk_refused give the reason. The operator then chooses between an
-     * empty disk and is_restored. */
+     * that no other member has. It is neither read nor deleted. Reject all requests, call
+     * henge_close and exit. The node has left, or will not leave if its name belongs to another
+     * disk. The log and the condition disk_refused give the reason. The operator then chooses
+     * between an empty disk and is_restored. */
     HENGE_TRANSFERS_REFUSED,
     HENGE_TRANSFERS_INCOMPLETE, /* it owns nothing in the current ring, or lacks some of that */
     HENGE_TRANSFERS_COMPLETE    /* it has all of its ranges in the current ring */
 };
 
 /* Creates the transfers for one store; `options` may be NULL. No range is complete at first, since
- * the store has missed the writes made while it was down. Uses one reader, one subscription and the
- * metadata pair henge.arrived (31 bytes), and a second pair while there is space for it.
+ * the store has missed the writes made while it was down; but see has_quorum_writes. Uses one
+ * reader, one subscription and the metadata pair henge.arrived (31 bytes), and a second pair while
+ * there is space for it.
  *
  * HENGE_INVALID: an option is out of range. HENGE_FULL: the node has 32 stores, or no capacity for
  * another reader, subscription or metadata pair. HENGE_CONFLICT: an earlier run was

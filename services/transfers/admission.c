@@ -219,6 +219,9 @@ static void decide_admission(struct henge_transfers *transfers, const struct bal
     } else if (disk->ruling == FINDING_EVICTED || disk->ruling == FINDING_SUPERSEDED ||
                is_forgotten) {
         disk->is_superseded = disk->ruling == FINDING_SUPERSEDED;
+        if (disk->is_superseded) { /* henge_close must not leave in the other disk's name */
+            (void)!henge_node_prepare_restart(transfers->node, 0);
+        }
         set_standing(transfers, STANDING_REFUSED);
     } else if (disk->ruling >= FINDING_RETIRING) {
         renew_identity(transfers);
@@ -259,7 +262,7 @@ static void decide_claim(struct henge_transfers *transfers, const struct ballot 
         (void)for_each_piece(transfers, &disk->claim, confirm, ballot); /* or at the next poll */
     }
     if (!ranges_find_difference(&disk->claim, &transfers->had, 0, &open) ||
-        (has_place && has_next_ranges(transfers))) {
+        (has_place && !ranges_find_difference(&transfers->owned, &transfers->had, 0, &open))) {
         set_standing(transfers, STANDING_TRUSTED);
     }
 }

@@ -141,7 +141,9 @@ static void answer(const struct henge_transfers *transfers, const struct store_p
     const bool is_pending = has_quorums && asker->marker.is_covered &&
                             !ranges_cut(&transfers->owns[HENGE_RING_CURRENT], &entry->range);
     const bool is_complete = ranges_cut(&transfers->had, &entry->range) && !is_pending;
-    entry->flags &= is_pending ? ~ANSWER_SHARED : UINT8_MAX;
+    if (is_pending) {
+        entry->flags &= (uint8_t)~ANSWER_SHARED;
+    }
     entry->flags |= is_complete ? ANSWER_COMPLETE : 0;
     if (is_complete && has_quorums && !includes_asker(transfers, asker, &entry->range)) {
         entry->flags = ANSWER_EARLY;

@@ -158,9 +158,15 @@ static inline bool peer_is_void(const struct store_peer *peer) {
            (marker->disk == peer->disk.id && peer->disk.fate >= FATE_EVICTED);
 }
 
+/* Returns whether it runs on a disk that is older than the one on record. */
+static inline bool peer_is_superseded(const struct store_peer *peer) {
+    return peer_disk_is_covered(peer) && peer->marker.is_covered &&
+           peer->marker.disk < peer->disk.id;
+}
+
 /* Returns whether it can be a source. A holder that cannot is treated as if it were down. */
 static inline bool peer_is_readable(const struct store_peer *peer) {
-    return peer->is_up && !peer_is_void(peer) &&
+    return peer->is_up && !peer_is_void(peer) && !peer_is_superseded(peer) &&
            (peer->marker.disk == 0 || peer->marker.standing >= STANDING_CLAIMING);
 }
 

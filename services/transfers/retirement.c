@@ -104,10 +104,11 @@ void retirement_take_fate(struct henge_transfers *transfers, struct store_peer *
         if (header->round != 0 && header->round == transfers->retirement.round) {
             sender->disk.confirmed_round = header->round;
         }
-    } else if (disk == transfers->disk.id && header->serial != FATE_HOLDER &&
+    } else if ((disk > transfers->disk.id ||
+                (disk == transfers->disk.id && header->serial != FATE_HOLDER)) &&
                sender->is_in_ring[HENGE_RING_CURRENT] && transfers->disk.is_covered &&
                transfers->disk.standing == STANDING_TRUSTED) {
-        /* The member has been away without knowing it. */
+        /* The member has been away, or replaced, without knowing it. */
         transfers->disk.was_absent = true;
         transfers->idle_until_ns = 0;
     }
@@ -185,12 +186,13 @@ static bool is_worth_asking(const struct henge_transfers *transfers) {
     return is_worth;
 }
 
-/* A member that returns from a partition may not know that it has been away. */
+/* A member may have returned without a check, or passed one that this store had no part in. */
 static void notify_returned(struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
-        if (peer->disk.fate != FATE_HOLDER && peer_is_paired(peer) &&
-            peer->marker.disk == peer->disk.id && peer->marker.standing == STANDING_TRUSTED) {
+        const bool is_outdated = peer_is_superseded(peer) || (peer->marker.disk == peer->disk.id &&
+                                                              peer->disk.fate != FATE_HOLDER);
+        if (is_outdated && peer_is_paired(peer) && peer->marker.standing == STANDING_TRUSTED) {
             retirement_share(transfers, peer, peer);
         }
     }

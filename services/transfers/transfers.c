@@ -206,6 +206,8 @@ enum henge_status henge_transfers_create(struct henge_node *node,
     node_exit(node);
     if (status == HENGE_CONFLICT && disk_is_withdrawing(transfers) && !has_place(transfers)) {
         (void)!henge_node_leave(node, WITHDRAWAL_MS); /* see withdraw in admission.c */
+    } else if (status == HENGE_CONFLICT) {
+        (void)!henge_node_prepare_restart(node, 0); /* so that henge_close does not leave */
     }
     if (status == HENGE_OK) {
         transfers->is_open = true;

@@ -23,8 +23,10 @@ static bool can_claim(const struct store_peer *peer) {
 
 bool witness_move(struct henge_transfers *transfers, struct store_peer *peer, struct range range,
                   bool is_loss) {
-    /* A loss always counts, because the member may have crashed a moment ago. */
-    if (!can_claim(peer) || (!is_loss && is_watching(peer))) {
+    /* A store that is being checked has only just started or returned, so its rings are unreliable.
+     * Otherwise a loss always counts, because the member may have crashed a moment ago. */
+    if (!can_claim(peer) || transfers->disk.standing == STANDING_CHECKING ||
+        (!is_loss && is_watching(peer))) {
         return true;
     }
     peer->disk.watching_ns = transfers->now_ns;
@@ -78,6 +80,12 @@ void witness_marker(struct henge_transfers *transfers, struct store_peer *peer,
     }
     /* A disk that has not been accepted does not replace the one that the cluster has used. */
     if (marker->disk != 0 && marker->standing < STANDING_CLAIMING && marker->disk != disk->id) {
+        return;
+    }
+    /* Members that never knew its successor have accepted it, so either disk may lack writes. A
+     * process that was already running has instead kept its name against a newcomer. */
+    if (peer_is_superseded(peer) && peer->generation > disk->id) {
+        witness_abstain(transfers, peer);
         return;
     }
     if (marker->disk != disk->id) {

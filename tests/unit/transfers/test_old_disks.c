@@ -167,6 +167,27 @@ Test(old_disks, a_superseded_disk_is_refused) {
                  "it keeps its place");
 }
 
+Test(old_disks, so_is_one_that_only_an_absent_member_knows_to_be_superseded) {
+    set_removal_delay(LONG_DELAY);
+    form(3);
+    stores_stop(2);
+    stores_stop(1);
+    stores_copy_files(1, "", "old-");
+    start_empty(1, 0);
+    run(10 * SECOND);
+    stores_stop(0);
+    stores_stop(1);
+    stores_copy_files(1, "old-", "");
+    start_with_disk(2, -1);
+    start_with_disk(1, 2);
+    run(20 * SECOND);
+    cr_assert_eq(state_of(1), HENGE_TRANSFERS_COMPLETE);
+    start_with_disk(0, 2);
+    run(20 * SECOND);
+    cr_expect_eq(state_of(1), HENGE_TRANSFERS_REFUSED);
+    cr_expect_eq(stores[0][0].sources_seen >> 1 & 1, 0);
+}
+
 Test(old_disks, a_forgotten_disk_is_refused) {
     form(4);
     stores_stop(3);
