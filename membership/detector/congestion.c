@@ -1,13 +1,14 @@
 /* membership/detector/congestion.c - notices a standing queue on the way to a zone.
  *
  * Silence cannot distinguish a congested link from a cut one, but the answers that still arrive
- * can: they are late. A single peer may only have stalled, so it takes late answers from two peers
- * in a row, unless the zone has been losing pings too. The smaller of their delays is then the
- * zone's (compare CoDel: Nichols and Jacobson, ACM Queue 2012), and timeouts allow for it. The
- * peers' own round-trip estimates would take many rounds of probes to adapt, during which each
- * probe would fail and cause more traffic.
+ * can: they are late. Some peers may merely be distant or stalled, whereas a queue delays them all.
+ * So an answer is late only if it is for both its zone and its peer, and late answers from changing
+ * peers must outnumber the timely ones by LATE_LEAD. The smaller of the last two delays is then the
+ * zone's, and timeouts allow for it. The peers' own round-trip estimates would take many rounds of
+ * probes to adapt, during which each probe would fail and cause more traffic.
  *
- * A delay that persists although no ping goes missing belongs to the path, and becomes usual. */
+ * A delay that persists although the regular probes lose no ping belongs to the path, and becomes
+ * usual. */
 #include "membership/detector/detector_internal.h"
 
 #include "base/mutant.h"
@@ -15,8 +16,9 @@
 #define LATE_MIN_NS (100 * NS_PER_MS)
 
 enum {
-    CALM_PERIODS = 10,
-    RISE_DIVISOR = 16,
+    LOSSLESS_PROBES = 4,
+    LATE_LEAD = 4,
+    RISE_DIVISOR = 4,
     FALL_DIVISOR = 64,      /* so the usual time stays near that of the zone's most distant peers */
     SEQUENCES_MAX = 1 << 16 /* an older ACK does not answer a ping of this process */
 };
@@ -38,19 +40,51 @@ static uint32_t round_trip_us(const struct detector *detector, const struct inco
     return us <= INT32_MAX ? us : 0;
 }
 
-/* If so few answers arrive, a second one may be long in coming. */
-static bool has_lost_most(const struct detector *detector, uint32_t index) {
-    return detector->paths.budgets.of[index].window_ns >
-           detector->now_ns + BUDGET_WINDOW / 2 * detector->settings.period_ns;
+/* The peer's own round-trip time, or 0 if that is unknown or has recently jumped. */
+static uint32_t distance_us(const struct detector *detector, const struct peer *peer) {
+    const struct rtt rtt = peers_rtt(&detector->peers, peer);
+    const uint32_t smoothed_us = rtt_smoothed_us(&rtt);
+    /* The first measurement sets the deviation to half of the mean. */
+    return rtt_deviation_us(&rtt) <= smoothed_us / 16 * 9 ? smoothed_us : 0;
 }
 
-static void note_congestion(struct detector *detector, uint32_t index, uint32_t slot) {
+static void note_late(struct detector *detector, uint32_t index, uint32_t slot, uint32_t us) {
     struct repeat_budget *budget = &detector->paths.budgets.of[index];
-    const uint64_t before_ns = budget->congested_until_ns;
-    repeat_budget_congested(budget, detector->settings.period_ns, detector->now_ns);
-    if (budget->congested_until_ns != before_ns) {
+    struct zone_delay *delay = &detector->paths.zones[index].delay;
+    const uint64_t period_ns = detector->settings.period_ns, now_ns = detector->now_ns;
+    if (delay->late_count > 0 && delay->late_slot == slot) {
+        return;
+    }
+    const uint32_t standing_us = delay->late_count > 0 ? min_of(delay->late_us, us) : us;
+    delay->late_us = us;
+    delay->late_count = (uint16_t)min_of(delay->late_count + 1, (int)LATE_LEAD);
+    delay->late_slot = (uint16_t)slot;
+    const uint32_t needed = repeat_budget_is_congested(budget, now_ns) ? LATE_LEAD / 2 : LATE_LEAD;
+    if (delay->late_count < needed || MUTANT(CONGESTION_UNNOTICED)) {
+        return;
+    }
+    delay->standing_us = standing_us;
+    if (delay->next_report_ns <= now_ns) {
+        delay->next_report_ns = now_ns + period_ns;
+        repeat_budget_congested(budget, period_ns, now_ns);
         (void)notify(detector, &(struct detector_report){.kind = REPORT_CONGESTED, .slot = slot});
     }
+}
+
+static void learn_usual(struct zone_delay *delay, uint32_t us, uint32_t rise_divisor) {
+    if (us < delay->usual_us) {
+        delay->usual_us -= (delay->usual_us - us + FALL_DIVISOR - 1) / FALL_DIVISOR;
+    } else {
+        delay->usual_us +=
+            min_of(us - delay->usual_us, (uint32_t)(LATE_MIN_NS / NS_PER_US)) / rise_divisor;
+    }
+}
+
+void congestion_probed(struct detector *detector, const struct peer *peer) {
+    const uint32_t index = path_budget_index(detector, peers_known(&detector->peers, peer));
+    struct zone_delay *delay = &detector->paths.zones[index].delay;
+    delay->first_tries = delay->is_probed ? 0 : delay->first_tries;
+    delay->is_probed = true;
 }
 
 void congestion_acked(struct detector *detector, const struct incoming *ack) {
@@ -60,25 +94,30 @@ void congestion_acked(struct detector *detector, const struct incoming *ack) {
         detector->sequence - ack->message->sequence >= SEQUENCES_MAX) {
         return;
     }
-    const uint32_t slot = peers_slot(&detector->peers, ack->peer);
     const uint32_t index = path_budget_index(detector, peers_known(&detector->peers, ack->peer));
     struct zone_delay *delay = &detector->paths.zones[index].delay;
-    const uint64_t late_ns = max_of(2 * settings->timeout_min_ns, LATE_MIN_NS);
+    const uint64_t margin_us = max_of(2 * settings->timeout_min_ns, LATE_MIN_NS) / NS_PER_US;
     delay->usual_us = delay->usual_us != 0 ? delay->usual_us : us;
-    const bool is_late = us > delay->usual_us + late_ns / NS_PER_US;
-    const bool is_second = delay->late_us != 0 && delay->late_slot != slot;
-    if (is_late && (is_second || has_lost_most(detector, index)) && !MUTANT(CONGESTION_UNNOTICED)) {
-        delay->standing_us = is_second ? min_of(us, delay->late_us) : us;
-        note_congestion(detector, index, slot);
+    struct repeat_budget *budget = &detector->paths.budgets.of[index];
+    const bool is_first_try =
+        delay->is_probed && ack->message->sequence == detector->probes[0].sequence_direct;
+    if (is_first_try) {
+        delay->is_probed = false;
+        delay->first_tries = (uint8_t)min_of(delay->first_tries + 1, (int)LOSSLESS_PROBES);
     }
-    delay->late_us = is_late ? us : 0;
-    delay->late_slot = slot;
-    if (us < delay->usual_us) {
-        delay->usual_us -= (delay->usual_us - us + FALL_DIVISOR - 1) / FALL_DIVISOR;
-    } else if (detector->paths.zones[index].doubted_ns + CALM_PERIODS * settings->period_ns <=
-               detector->now_ns) {
-        const uint32_t longest_us = (uint32_t)(settings->timeout_max_ns / NS_PER_US);
-        delay->usual_us += min_of(us - delay->usual_us, longest_us) / RISE_DIVISOR;
+    repeat_budget_heard(budget, settings->period_ns, detector->now_ns);
+    if (us <= delay->usual_us + margin_us) {
+        delay->late_count = (uint16_t)(delay->late_count - (delay->late_count > 0));
+        if (is_first_try) {
+            repeat_budget_reopen(budget, detector->now_ns);
+        }
+    } else if (us > distance_us(detector, ack->peer) + margin_us) {
+        note_late(detector, index, peers_slot(&detector->peers, ack->peer), us);
+    }
+    if (is_first_try && delay->first_tries == LOSSLESS_PROBES) {
+        learn_usual(delay, us, RISE_DIVISOR);
+    } else if (delay->late_count == 0 && !repeat_budget_is_congested(budget, detector->now_ns)) {
+        learn_usual(delay, us, FALL_DIVISOR);
     }
 }
 

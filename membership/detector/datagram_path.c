@@ -99,7 +99,7 @@ void datagram_path_acked(struct detector *detector, const struct incoming *ack) 
     if (ack->source->stream == 0) {
         stream_peers->slots &= ~bit;
     } else if (ack->message->sequence == stream_peers->sequence &&
-               !path_budget_is_congested(detector, ack->peer)) {
+               !path_budget_is_queued(detector, ack->peer)) {
         stream_peers->slots |= bit;
     }
 }

@@ -418,6 +418,8 @@ void datagram_path_probe_failed(struct detector *detector);
 
 /* congestion.c */
 void congestion_sequence_used(struct detector *detector);
+/* A periodic probe of this peer starts. */
+void congestion_probed(struct detector *detector, const struct peer *peer);
 /* Call it for a known peer's own ACK. */
 void congestion_acked(struct detector *detector, const struct incoming *ack);
 /* The timeout that the congestion of the peer's zone calls for, or 0. */

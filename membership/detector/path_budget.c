@@ -19,8 +19,7 @@ static uint32_t reserve_size(const struct detector *detector, uint32_t index) {
 bool path_budget_draw(struct detector *detector, uint32_t index) {
     struct repeat_budget *budget = &detector->paths.budgets.of[index];
     const uint64_t period_ns = detector->settings.period_ns, now_ns = detector->now_ns;
-    detector->paths.zones[index].doubted_ns = now_ns;
-    return (!repeat_budget_is_congested(budget, now_ns) &&
+    return (budget->queued_until_ns <= now_ns &&
             repeat_budget_draw(budget, CHECK_PINGS, reserve_size(detector, index), period_ns,
                                now_ns)) ||
            repeat_budget_take(budget, CHECK_PINGS, period_ns, now_ns);
@@ -37,7 +36,7 @@ bool path_budget_allows(struct detector *detector, const struct peer *peer, uint
                                 detector->settings.period_ns, detector->now_ns);
 }
 
-bool path_budget_is_congested(const struct detector *detector, const struct peer *peer) {
+bool path_budget_is_queued(const struct detector *detector, const struct peer *peer) {
     const uint32_t index = path_budget_index(detector, peers_known(&detector->peers, peer));
-    return repeat_budget_is_congested(&detector->paths.budgets.of[index], detector->now_ns);
+    return detector->now_ns < detector->paths.budgets.of[index].queued_until_ns;
 }

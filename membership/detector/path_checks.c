@@ -124,8 +124,9 @@ static uint64_t timeout_of(const struct detector *detector, const struct peer *p
     const struct rtt *rtt = measured.smoothed != 0 ? &measured : &detector->rtt_of_all;
     const uint64_t usual_ns =
         rtt_timeout_ns(rtt, settings->timeout_min_ns, settings->timeout_max_ns);
-    return time_later(time_later(usual_ns, congestion_timeout_ns(detector, peer)),
-                      rtt_smoothed_us(rtt) * NS_PER_US * 5 / 4);
+    const uint64_t queued_ns =
+        path_budget_is_queued(detector, peer) ? congestion_timeout_ns(detector, peer) : 0;
+    return time_later(time_later(usual_ns, queued_ns), rtt_smoothed_us(rtt) * NS_PER_US * 5 / 4);
 }
 
 static void await_reply(const struct detector *detector, struct path_check *check) {
@@ -163,7 +164,7 @@ static bool may_continue(struct detector *detector, struct path_check *check) {
         return true;
     }
     /* The answers that reveal congestion are datagrams, so those are not blocked. */
-    if (path_budget_is_congested(detector, peers_at(&detector->peers, check->slot))) {
+    if (path_budget_is_queued(detector, peers_at(&detector->peers, check->slot))) {
         return true;
     }
     check->has_tried_stream = path_ping_by_stream(detector, check->slot);

@@ -100,7 +100,12 @@ struct path_retries {
 /* Round-trip times to a zone: see congestion.c. */
 struct zone_delay {
     uint32_t usual_us, standing_us;
-    uint32_t late_us, late_slot; /* of the last answer; late_us is 0 if that was on time */
+    /* The lead of late answers over timely ones, and the last one's peer and round-trip time. */
+    uint16_t late_count, late_slot;
+    uint32_t late_us;
+    uint8_t first_tries; /* consecutive periodic probes whose first ping was answered */
+    bool is_probed;      /* that of the latest one has not been yet */
+    uint64_t next_report_ns;
 };
 
 /* The peers that share a budget. */
@@ -109,7 +114,6 @@ struct path_zone {
     uint32_t tracked_count;
     uint32_t retry_slot; /* where the current round of retries continues */
     uint64_t next_round_ns;
-    uint64_t doubted_ns; /* when one of them last needed a check */
 };
 
 /* Start with all zero. */
@@ -202,7 +206,8 @@ uint32_t path_budget_index(const struct detector *detector, const struct detecto
 bool path_budget_draw(struct detector *detector, uint32_t index);
 /* Refunds a check, except for the pings that were lost on a working path. */
 void path_budget_refund(struct detector *detector, uint32_t index, uint32_t lost_pings);
-bool path_budget_is_congested(const struct detector *detector, const struct peer *peer);
+/* Returns whether the peer's zone is congested, and has not gone silent. */
+bool path_budget_is_queued(const struct detector *detector, const struct peer *peer);
 /* Pays for this many other pings, if the peer's zone is congested. */
 bool path_budget_allows(struct detector *detector, const struct peer *peer, uint32_t pings);
 

@@ -110,10 +110,6 @@ static uint64_t probe_length(const struct detector *detector, const struct peer 
     }
     uint64_t timeout_ns = schedule_direct_timeout(detector, peer);
     uint64_t length_ns = (1 + INDIRECT_TIMEOUTS) * timeout_ns;
-    /* Congestion loses many pings, so the probe needs all of its retries. */
-    if (congestion_timeout_ns(detector, peer) != 0) {
-        return length_ns;
-    }
     /* The indirect stage must leave time for a reply, even from a distant peer. */
     uint64_t longest_ns = 2 * timeout_ns > period_ns ? 2 * timeout_ns : period_ns;
     return length_ns < longest_ns ? length_ns : longest_ns;
@@ -183,6 +179,7 @@ static void begin_period(struct detector *detector) {
     const struct probe_target target = target_of(detector, peer);
     const uint64_t length_ns = probe_length(detector, peer);
     detector->next_period_ns = detector->now_ns + probe_interval(detector, probe_period(detector));
+    congestion_probed(detector, peer);
     probing_begin(detector, &detector->probes[0], target, length_ns);
     ping_dead(detector);
 }

@@ -3,9 +3,9 @@
 #include "base/mutant.h"
 #include "membership/state/owner_list.h"
 
-/* Between quorum checks while a link is congested. A node still finds out within 15 periods that it
+/* Between quorum checks while answers are late. A node still finds out within 15 periods that it
  * is in a minority. */
-enum { CONGESTED_PERIODS = 10 };
+enum { CONGESTED_PERIODS = 8 };
 
 void own_side_init(struct own_side *side) {
     const struct standing alone = {.has_majority = true, .lost_ns = TIME_NEVER};
@@ -155,8 +155,8 @@ static uint64_t renewal_deadline(const struct own_side *side, const struct node_
         return TIME_NEVER;
     }
     const uint64_t period_ns = state->settings.probe_period_ns;
-    /* While a link is congested, one more failed probe is no new evidence. */
-    const uint64_t earliest_ns = time_earlier(repeat_budgets_congested_until_ns(&state->budgets),
+    /* While late answers keep arriving, one more failed probe is no new evidence. */
+    const uint64_t earliest_ns = time_earlier(repeat_budgets_queued_until_ns(&state->budgets),
                                               side->started_ns + CONGESTED_PERIODS * period_ns);
     if (check->result != NULL) {
         const uint64_t ended_ns = check->is_delayed ? side->renewed_ns : check->due_ns;

@@ -123,7 +123,7 @@ static bool continue_try(struct quorum_check *check, struct node_state *state,
             continue;
         }
         struct repeat_budget *budget = node_state_budget(state, sampled->slot);
-        if (is_limited && repeat_budget_due_ns(budget, period_ns) > state->now_ns) {
+        if (is_limited && !repeat_budget_take(budget, 1, period_ns, state->now_ns)) {
             is_complete = false;
             continue;
         }
@@ -131,7 +131,9 @@ static bool continue_try(struct quorum_check *check, struct node_state *state,
             return true;
         }
         sampled->is_asked = true;
-        repeat_budget_asked(budget, period_ns, state->now_ns);
+        if (!is_limited) {
+            repeat_budget_asked(budget, period_ns, state->now_ns);
+        }
     }
     for (uint32_t i = 0; is_complete && i < sample->count; i++) {
         sample->members[i].is_asked = false;

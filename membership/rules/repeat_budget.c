@@ -5,8 +5,8 @@
 #include "base/mutant.h"
 
 /* An answer earns this many questions, so the rate grows until a third of them are lost. */
-enum { ANSWER_PERCENT = 150, LATE_ANSWER_PERCENT = 50 };
-enum { HOLD_PERIODS_MIN = 2, HOLD_PERIODS_MAX = 20 };
+enum { ANSWER_PERCENT = 150, LATE_ANSWER_PERCENT = 100 };
+enum { HOLD_PERIODS_MIN = 2, HOLD_PERIODS_MAX = 20, SILENT_PERIODS_MAX = 3 };
 
 static uint64_t earlier_by(uint64_t time_ns, uint64_t by_ns) {
     return time_ns - time_earlier(time_ns, by_ns);
@@ -31,29 +31,32 @@ uint32_t repeat_budgets_index(struct repeat_budgets *budgets, uint32_t zone) {
     return budgets->count++;
 }
 
-uint64_t repeat_budgets_congested_until_ns(const struct repeat_budgets *budgets) {
+uint64_t repeat_budgets_queued_until_ns(const struct repeat_budgets *budgets) {
     uint64_t until_ns = 0;
     for (uint32_t i = 0; i < budgets->count; i++) {
-        until_ns = time_later(until_ns, budgets->of[i].congested_until_ns);
+        until_ns = time_later(until_ns, budgets->of[i].queued_until_ns);
     }
     return until_ns;
 }
 
 void repeat_budget_congested(struct repeat_budget *budget, uint64_t period_ns, uint64_t now_ns) {
     const uint64_t longest_ns = HOLD_PERIODS_MAX * period_ns;
-    if (budget->congested_until_ns == 0 || budget->congested_until_ns + longest_ns < now_ns) {
+    const uint64_t calm_ns = earlier_by(now_ns, budget->congested_until_ns);
+    if (budget->congested_until_ns == 0 || calm_ns > BUDGET_RESERVE_PERIODS * period_ns) {
         budget->congested_since_ns = now_ns;
+    } else if (calm_ns > longest_ns) {
+        budget->congested_since_ns += calm_ns; /* a relapse continues where the last one ended */
     }
     const uint64_t hold_ns =
         HOLD_PERIODS_MIN * period_ns + 2 * (now_ns - budget->congested_since_ns);
     const uint64_t until_ns = now_ns + time_earlier(hold_ns, longest_ns);
-    if (until_ns >= budget->congested_until_ns + period_ns) {
-        budget->congested_until_ns = until_ns;
-        /* The longer it lasts, the less of the reserve is left for a burst afterwards. */
-        const uint64_t lasted_ns = time_earlier(now_ns - budget->congested_since_ns, longest_ns);
-        budget->reserve_ns = time_later(
-            budget->reserve_ns, now_ns + lasted_ns * (BUDGET_RESERVE_PERIODS / HOLD_PERIODS_MAX));
-    }
+    budget->congested_until_ns = time_later(budget->congested_until_ns, until_ns);
+    repeat_budget_heard(budget, period_ns, now_ns);
+}
+
+void repeat_budget_heard(struct repeat_budget *budget, uint64_t period_ns, uint64_t now_ns) {
+    budget->queued_until_ns =
+        time_earlier(budget->congested_until_ns, now_ns + SILENT_PERIODS_MAX * period_ns);
 }
 
 uint64_t repeat_budget_due_ns(const struct repeat_budget *budget, uint64_t period_ns) {
@@ -74,6 +77,17 @@ void repeat_budget_answered(struct repeat_budget *budget, uint64_t period_ns, ui
     if (!MUTANT(ANSWERS_EARN_NOTHING)) {
         budget->window_ns = earlier_by(budget->window_ns, period_ns * percent / 100);
     }
+}
+
+void repeat_budget_reopen(struct repeat_budget *budget, uint64_t now_ns) {
+    if (!repeat_budget_is_congested(budget, now_ns) && !MUTANT(ANSWERS_EARN_NOTHING)) {
+        budget->window_ns = 0;
+    }
+}
+
+bool repeat_budget_try(struct repeat_budget *budget, uint64_t period_ns, uint64_t now_ns) {
+    return repeat_budget_due_ns(budget, period_ns) <= now_ns &&
+           repeat_budget_take(budget, 1, period_ns, now_ns);
 }
 
 bool repeat_budget_take(struct repeat_budget *budget, uint32_t count, uint64_t period_ns,

@@ -16,9 +16,10 @@
  * A member that stays silent draws only on the window, so the reserve is full again for the next
  * fault.
  *
- * A zone whose answers are late is *congested* (detector/congestion.c). Its reserve is then locked
- * and drains, an answer pays back only half a question, and the window also has to pay for what is
- * otherwise free: verifications, redundant gossip, deferred challenges and return notices.
+ * A zone whose answers are late is *congested* (detector/congestion.c). An answer then pays back
+ * only its question, and the window also has to pay for what is otherwise free: verifications,
+ * redundant gossip, deferred challenges and return notices. The reserve is locked too, but only
+ * while answers keep arriving, because a congested link may fail completely.
  *
  * The detector and gossip threads share no state, so each keeps the accounts for its own messages,
  * and the detector reports congestion to gossip. */
@@ -38,6 +39,7 @@ enum {
 struct repeat_budget {
     uint64_t window_ns, reserve_ns;
     uint64_t congested_since_ns, congested_until_ns;
+    uint64_t queued_until_ns; /* the same, unless the zone goes silent first */
 };
 
 /* Start with all zero. */
@@ -52,12 +54,14 @@ uint32_t repeat_budgets_index(struct repeat_budgets *budgets, uint32_t zone);
 
 /* The same, but a zone that has no budget yet gets one that it shares. */
 uint32_t repeat_budgets_find(const struct repeat_budgets *budgets, uint32_t zone);
-/* When the last of the zones stops being congested. */
-uint64_t repeat_budgets_congested_until_ns(const struct repeat_budgets *budgets);
+/* The latest queued_until_ns of any zone. */
+uint64_t repeat_budgets_queued_until_ns(const struct repeat_budgets *budgets);
 
-/* The zone's answers are late. That counts for two periods at first, and for up to 20 if it
- * recurs, so that the queue can drain. Calls within a period have no further effect. */
+/* The zone's answers are late. It is then congested for two periods at first, and for up to 20 if
+ * that goes on or recurs, so that the traffic can subside. */
 void repeat_budget_congested(struct repeat_budget *budget, uint64_t period_ns, uint64_t now_ns);
+/* An answer has arrived from the zone, so its link has not failed. */
+void repeat_budget_heard(struct repeat_budget *budget, uint64_t period_ns, uint64_t now_ns);
 static inline bool repeat_budget_is_congested(const struct repeat_budget *budget, uint64_t now_ns) {
     return now_ns < budget->congested_until_ns;
 }
@@ -67,6 +71,11 @@ uint64_t repeat_budget_due_ns(const struct repeat_budget *budget, uint64_t perio
 /* A question that could not wait for that time empties the window, but leaves no debt. */
 void repeat_budget_asked(struct repeat_budget *budget, uint64_t period_ns, uint64_t now_ns);
 void repeat_budget_answered(struct repeat_budget *budget, uint64_t period_ns, uint64_t now_ns);
+/* A regular probe of the zone was answered at the first try. The questions that went unanswered
+ * were therefore not lost to congestion, and the window is refilled. */
+void repeat_budget_reopen(struct repeat_budget *budget, uint64_t now_ns);
+/* Takes one question from the window, if it is due. */
+bool repeat_budget_try(struct repeat_budget *budget, uint64_t period_ns, uint64_t now_ns);
 /* Takes `count` questions from the window, ahead of those that wait for repeat_budget_due_ns, and
  * on credit if need be. Returns false while the window is in debt. */
 bool repeat_budget_take(struct repeat_budget *budget, uint32_t count, uint64_t period_ns,

@@ -186,8 +186,9 @@ static inline struct repeat_budget *node_state_budget(struct node_state *state, 
 
 /* Pays for a message that can wait if the member's zone is congested. Returns false if it must. */
 static inline bool node_state_may_repeat(struct node_state *state, uint32_t slot) {
-    return repeat_budget_allows(node_state_budget(state, slot), 1, state->settings.probe_period_ns,
-                                state->now_ns);
+    struct repeat_budget *budget = node_state_budget(state, slot);
+    return !repeat_budget_is_congested(budget, state->now_ns) ||
+           repeat_budget_try(budget, state->settings.probe_period_ns, state->now_ns);
 }
 
 /* The wall clock, extrapolated from its last reading. */

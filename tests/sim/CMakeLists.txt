@@ -34,6 +34,8 @@ henge_sim_test(sim_thin_link TIER ci PROGRAM henge_sim
     ARGUMENTS --scenario thin-link --var HINTS=on --var SIZE=30~60 --seeds 2 --shrink 0)
 henge_sim_test(sim_slow_and_lossy TIER ci PROGRAM henge_sim
     ARGUMENTS --scenario slow-and-lossy --shrink 0)
+henge_sim_test(sim_remote_site TIER ci PROGRAM henge_sim
+    ARGUMENTS --scenario remote-site --seeds 3 --shrink 0)
 henge_seeds(seeds 300)
 henge_sim_test(sim_swarm TIER ci PROGRAM henge_sim ARGUMENTS --swarm --seeds ${seeds} --shrink 20)
 

@@ -140,13 +140,17 @@ void return_notices_contacted(struct return_notices *notices, struct node_state 
     }
 }
 
+/* A retransmission always needs the budget. */
 static void transmit_within_budget(struct return_notice *notice, struct node_state *state,
                                    const struct member *member) {
-    if (node_state_may_repeat(state, table_find(&state->table, notice->name_hash))) {
+    const uint64_t period_ns = state->settings.probe_period_ns;
+    const uint32_t slot = table_find(&state->table, notice->name_hash);
+    if (notice->tries == 0
+            ? node_state_may_repeat(state, slot)
+            : repeat_budget_try(node_state_budget(state, slot), period_ns, state->now_ns)) {
         transmit(notice, state, &member->record->address);
     } else {
         /* Spread out, so that they do not all start when the congestion ends. */
-        const uint64_t period_ns = state->settings.probe_period_ns;
         notice->due_ns = state->now_ns + period_ns +
                          random_below(&state->random, period_ns << RETURN_NOTICE_DOUBLINGS);
     }

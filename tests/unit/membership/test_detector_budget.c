@@ -116,8 +116,24 @@ Test(budget, late_answers_limit_hinted_probes_but_not_periodic_ones) {
     cr_assert_gt(hinted_probes_in(5), 20);
 }
 
+Test(budget, a_congested_link_that_fails_is_noticed_quickly) {
+    world.latency_ns = 200 * NS_PER_MS;
+    (void)hinted_probes_in(20);
+    cr_assert_gt(self->congestions, 0);
+    const uint64_t before = world_counters(0).probes_failed;
+    cut_peers = ~UINT64_C(1);
+    run_long(2);
+    cr_assert_gt(world_counters(0).probes_failed, before);
+    run_long(2);
+    for (uint32_t peer = 1; peer < NODES; peer++) {
+        hint(peer);
+    }
+    run_long(8);
+    cr_assert_eq(unreachable_count(), NODES - 1);
+}
+
 Test(budget, a_lasting_delay_becomes_usual) {
-    world.latency_ns = 100 * NS_PER_MS;
+    world.latency_ns = 200 * NS_PER_MS;
     run_long(180);
     const uint32_t before = self->congestions;
     cr_assert_gt(before, 0);
