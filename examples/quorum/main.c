@@ -116,15 +116,19 @@ static bool await_cluster(const struct store *store, const sigset_t *signals) {
     return true;
 }
 
-/* Serves until a signal arrives, which the mover also sends at the end of a drain. */
+/* Serves until a signal arrives, which the mover also sends when the member has to leave. */
 static void serve(struct store *store, const sigset_t *signals) {
     struct worker workers[THREADS];
     int received;
     store->transfers = mover_create_transfers(store);
+    if (store->transfers == NULL) {
+        store->ending = DISK_REFUSED;
+        return;
+    }
     start_workers(store, workers);
     sigwait(signals, &received);
 
-    if (!store->is_drained &&
+    if (store->ending == RESTARTING &&
         henge_node_prepare_restart(store->node, STOP_TIMEOUT_MS) != HENGE_OK) {
         warnx("stopping, although requests may still arrive");
     }
@@ -166,7 +170,15 @@ int main(int argc, char **argv) {
         henge_transfers_destroy(store.transfers);
     }
     disk_close(&store.disk);
-    /* Only a drained member leaves. Any other keeps its keys until it returns. */
-    henge_close(store.node, store.is_drained ? STOP_TIMEOUT_MS : 0);
+    /* A member that restarts does not leave, and so keeps its keys. */
+    henge_close(store.node, store.ending == RESTARTING ? 0 : STOP_TIMEOUT_MS);
+
+    /* Merging the disk could bring deleted keys back, and erasing it could lose the only copy of a
+     * write. That choice is the operator's. */
+    if (store.ending == DISK_REFUSED) {
+        errx(EXIT_FAILURE,
+             "the cluster has gone on without this disk. Start with an empty data_dir, "
+             "or with --restored to merge its keys, including deleted ones");
+    }
     return EXIT_SUCCESS;
 }

@@ -22,13 +22,6 @@ struct fetch {
     bool has_missed_source;
 };
 
-/* Merging this disk could bring deleted keys back, and erasing it could lose the only copy of a
- * write. That choice is the operator's. */
-static _Noreturn void refuse_disk(void) {
-    errx(EXIT_FAILURE, "the cluster has gone on without this disk. Start with an empty data_dir, "
-                       "or with --restored to merge its keys, including any that were deleted");
-}
-
 struct henge_transfers *mover_create_transfers(const struct store *store) {
     const struct henge_transfers_options options = {.size_bytes = sizeof(options),
                                                     .replicas = REPLICAS,
@@ -41,7 +34,7 @@ struct henge_transfers *mover_create_transfers(const struct store *store) {
     struct henge_transfers *transfers;
     const enum henge_status status = henge_transfers_create(store->node, &options, &transfers);
     if (status == HENGE_CONFLICT) {
-        refuse_disk();
+        return NULL;
     }
     if (status != HENGE_OK) {
         errx(EXIT_FAILURE, "cannot start the transfers: %s", henge_status_text(status));
@@ -106,6 +99,12 @@ static void continue_fetch(struct worker *worker, struct fetch *fetch) {
 
 /* --- Events --- */
 
+static void stop_member(struct store *store, enum ending ending) {
+    store->ending = ending;
+    store->is_stopping = true;
+    kill(getpid(), SIGTERM); /* wakes the main thread */
+}
+
 /* A DELETE must spare the writes that are accepted after it was taken. So events are taken inside
  * a transaction, for which those writes wait. */
 static void take_events(struct store *store, struct fetch *fetch) {
@@ -123,8 +122,7 @@ static void take_events(struct store *store, struct fetch *fetch) {
             disk_erase_span(&store->disk, txn, span_of(&event));
             break;
         case HENGE_TRANSFER_DRAINED:
-            store->is_drained = store->is_stopping = true;
-            kill(getpid(), SIGTERM); /* wakes the main thread */
+            stop_member(store, DRAINED);
             break;
         }
     }
@@ -144,7 +142,7 @@ void mover_run(struct worker *worker) {
         take_events(store, &fetch);
         const enum henge_transfers_state state = henge_transfers_get_state(store->transfers);
         if (state == HENGE_TRANSFERS_REFUSED) {
-            refuse_disk();
+            stop_member(store, DISK_REFUSED);
         }
         if (!store->has_been_complete && state == HENGE_TRANSFERS_COMPLETE &&
             henge_transfers_sees_majority(store->transfers)) {

@@ -13,6 +13,9 @@
 /* The quorum stays at two even if the ring has fewer than three members. */
 enum { REPLICAS = 3, QUORUM = 2 };
 
+/* Why the member stops. */
+enum ending { RESTARTING = 0, DRAINED, DISK_REFUSED };
+
 /* Only the atomic fields change while the threads run. */
 struct store {
     struct henge_node *node;
@@ -23,7 +26,7 @@ struct store {
     bool is_restored; /* the operator has declared that the disk is outdated, and must be merged */
 
     atomic_bool is_stopping;
-    atomic_bool is_drained;
+    _Atomic enum ending ending;
     atomic_bool has_been_complete; /* at some time since this process started */
     atomic_size_t copied_records;  /* by fetches and repairs */
 };
@@ -46,7 +49,7 @@ void replica_run(struct worker *worker); /* serves the requests of members */
 void mover_run(struct worker *worker);   /* fetches and deletes ranges when henge says so */
 void repair_run(struct worker *worker);  /* repairs missed writes, and drops old tombstones */
 
-/* Creates the transfers that mover_run polls. */
+/* Creates the transfers that mover_run polls. Returns NULL if henge has refused the disk. */
 struct henge_transfers *mover_create_transfers(const struct store *store);
 
 /* Returns a socket for http_run. */

@@ -181,6 +181,8 @@ def check_evicted_disk(members, clients):
     for _ in range(2):  # the second start finds the saved refusal
         evicted.start()
         assert evicted.wait() == 1 and "--restored" in evicted.log().splitlines()[-1]
+        settle(members[:-1])
+        until(lambda: members[0].henge("check").returncode and "the refused member is missed")
     evicted.start("--restored")
     settle(members)
     clients.each(Client.read_all)
