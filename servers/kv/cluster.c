@@ -155,9 +155,16 @@ bool cluster_may_drain(struct cluster *cluster) {
            cluster_find(cluster, 0).state != HENGE_RING_JOINING;
 }
 
-/* Leaving would move the keys away, and a restart would move them back. */
+static bool is_disk_refused(const struct cluster *cluster) {
+    return cluster->transfers != NULL &&
+           henge_transfers_get_state(cluster->transfers) == HENGE_TRANSFERS_REFUSED;
+}
+
+/* Leaving would move the keys away, and a restart would move them back. With a refused disk, henge
+ * has already left, unless the name now belongs to another disk. */
 bool cluster_stays_in_ring(struct cluster *cluster) {
-    return cluster->has_storage_policy && cluster_find(cluster, 0).state == HENGE_RING_ACTIVE;
+    return is_disk_refused(cluster) ||
+           (cluster->has_storage_policy && cluster_find(cluster, 0).state == HENGE_RING_ACTIVE);
 }
 
 /* From here on, this process rejects gossip-mode requests, and the replica admits fenced ones.
@@ -206,7 +213,7 @@ static void gossip_turn(struct cluster *cluster, uint64_t now) {
         cluster->is_over |=
             henge_transfers_poll(cluster->transfers, now, &cluster->transfers_ns) != HENGE_OK;
         handoff_turn(cluster);
-        if (henge_transfers_get_state(cluster->transfers) == HENGE_TRANSFERS_REFUSED) {
+        if (is_disk_refused(cluster)) {
             server_log(HENGE_LOG_ERROR, "%s", disk_refused);
             cluster->is_over = cluster->has_failed = true;
             cluster->failure = HENGE_REFUSED;
