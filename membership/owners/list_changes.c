@@ -30,6 +30,7 @@ static void count_slot(struct owner_list *list, struct node_state *state, uint32
     const uint64_t hash = (uint64_t)delta * member_at(state, slot)->record->name_hash;
     list->live_digest += innermost >= GROUP_OWNERS ? hash : 0;
     list->newcomers_digest += innermost == GROUP_OWNERS ? hash : 0;
+    list->voters_digest += innermost >= GROUP_VOTERS ? (uint32_t)hash : 0;
     for (enum group group = 0; group <= innermost; group++) {
         struct head_count *count = &list->groups[group];
         add_to(status == HENGE_ALIVE ? &count->alive : &count->suspect, delta);
@@ -47,6 +48,8 @@ static void count_entry(struct owner_list *list, const struct missing_member *en
         add_to(entry->is_replaced ? &list->replaced : &list->vacancies, delta);
     }
     const enum group innermost = owner_list_group_of_entry(list, entry);
+    list->voters_digest +=
+        innermost >= GROUP_VOTERS ? (uint32_t)delta * (uint32_t)entry->id.name_hash : 0;
     for (enum group group = 0; group <= innermost; group++) {
         add_to(&list->groups[group].missing, delta);
     }
@@ -59,7 +62,7 @@ void owner_list_uncount(struct owner_list *list, struct node_state *state, uint3
 void owner_list_recount(struct owner_list *list, struct node_state *state) {
     memset(list->groups, 0, sizeof(list->groups));
     memset(list->kinds, 0, sizeof(list->kinds));
-    list->vacancies = list->replaced = 0;
+    list->vacancies = list->replaced = list->voters_digest = 0;
     list->live_digest = list->newcomers_digest = list->missing_digest = 0;
     for (uint32_t slot = 0; slot < state->table.count; slot++) {
         const struct record *record = member_at(state, slot)->record;

@@ -2,7 +2,7 @@
 #include "membership/owners/saved_votes.h"
 #include "base/hash.h"
 
-enum { HEADER_BYTES = 73, MEMBER_BYTES = 17 };
+enum { HEADER_BYTES = 81, MEMBER_BYTES = 17 };
 enum { KIND_IS_APPROXIMATE = 128 };
 enum { HAS_WEIGHT = 1, IS_CONFIRMED = 2, IS_REPLACED = 4, IS_RESTORED = 128 /* never saved */ };
 
@@ -68,6 +68,8 @@ void saved_votes_put(struct bytes_writer *writer, const struct node_state *state
     bytes_put_u64(writer, version->forgotten_ms);
     bytes_put_u64(writer, version->break_from_ms);
     bytes_put_u64(writer, version->break_until_ms);
+    bytes_put_u32(writer, version->voters);
+    bytes_put_u32(writer, version->break_voters);
     bytes_put_u64(writer, node_state_wall_ms(state));
     for (uint32_t slot = 0; slot < state->table.count; slot++) {
         if (is_saved(state, slot)) {
@@ -117,6 +119,8 @@ static bool get_header(struct bytes_reader *reader, const struct node_state *sta
     saved->version.forgotten_ms = bytes_get_u64(reader);
     saved->version.break_from_ms = bytes_get_u64(reader);
     saved->version.break_until_ms = bytes_get_u64(reader);
+    saved->version.voters = bytes_get_u32(reader);
+    saved->version.break_voters = bytes_get_u32(reader);
     saved->saved_ms = bytes_get_u64(reader);
     return !reader->failed && saved->version.kind <= LIST_CONFIRMED;
 }

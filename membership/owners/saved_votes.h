@@ -9,6 +9,7 @@
  *     u64  when a majority last confirmed the list, in ms since 1970, or 0
  *     u64  when it last forgot an owner, or 0
  *     u64  when its last break began, u64 when that ended; 0 for none
+ *     u32  digest of the voters at its last confirmation, u32 likewise before that break
  *     u64  when it was saved
  *     ...  for each owner, including this node, and each dead member:
  *          u64  name hash

@@ -13,6 +13,7 @@ static void note_break(struct list_version *version, const struct node_state *st
         version->confirmed_ms + node_state_settling_ns(state) / NS_PER_MS < current_ms) {
         version->break_from_ms = version->confirmed_ms;
         version->break_until_ms = current_ms;
+        version->break_voters = version->voters;
     }
 }
 
@@ -39,6 +40,7 @@ void versions_follow_majority(struct owner_list *list, const struct node_state *
         list->version.kind = LIST_CONFIRMED;
         list->version.is_approximate = false;
         list->version.confirmed_ms = node_state_wall_ms(state);
+        list->version.voters = list->voters_digest;
     }
 }
 
@@ -51,11 +53,15 @@ static void merge_equal(struct list_version *own, const struct list_version *pee
         own->is_approximate = false;
     }
     own->kind = peer->kind > own->kind ? peer->kind : own->kind;
-    own->confirmed_ms = max_of(own->confirmed_ms, peer->confirmed_ms);
+    if (peer->confirmed_ms > own->confirmed_ms) {
+        own->confirmed_ms = peer->confirmed_ms;
+        own->voters = peer->voters != 0 ? peer->voters : own->voters;
+    }
     /* The same break comes back slightly later from each peer, and must not drift. */
     if (peer->break_from_ms > own->break_until_ms) {
         own->break_from_ms = peer->break_from_ms;
         own->break_until_ms = peer->break_until_ms;
+        own->break_voters = peer->break_voters;
     }
 }
 

@@ -19,10 +19,14 @@ static bool may_have_forgotten_too_much(const struct list_summary *list,
            !MUTANT(FORGETTING_ADOPTED);
 }
 
-/* True if the other list was still the majority's while no majority held this one. */
+/* True if the other list was still the majority's while no majority held this one, and has changed
+ * its voters. A power failure leaves an early date, so the times alone do not show that. */
 static bool has_branched(const struct list_summary *list, const struct list_summary *other,
                          uint64_t margin_ms) {
-    return other->version.kind == LIST_CONFIRMED && list->age_ms < other->age_ms &&
+    const uint32_t voters = other->version.voters;
+    const bool has_changed =
+        (voters != 0 && voters != list->version.break_voters) || MUTANT(UNCHANGED_LIST_BRANCHES);
+    return has_changed && other->version.kind == LIST_CONFIRMED && list->age_ms < other->age_ms &&
            other->age_ms + margin_ms < list->break_from_s * UINT64_C(1000) &&
            other->age_ms > list->break_until_s * UINT64_C(1000) && !MUTANT(BRANCH_SUPERSEDES);
 }

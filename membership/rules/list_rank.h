@@ -25,6 +25,9 @@ struct list_version {
     /* The last time that the list was confirmed again after a break. Other nodes may have been the
      * majority in between, and this list does not descend from theirs. Both are 0 for none. */
     uint64_t break_from_ms, break_until_ms;
+    /* Digests of the voters' names at the last confirmation, and at the one before the break. They
+     * are 0 if unknown. */
+    uint32_t voters, break_voters;
     uint8_t kind;        /* enum list_kind */
     bool is_approximate; /* the lineage is derived from the dates that release 0.6 keeps */
 };

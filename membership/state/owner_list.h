@@ -38,7 +38,8 @@ struct owner_list {
     uint64_t majority_ns; /* the start of the majority that this time is based on */
     /* Sums of hashes, which are equal on two nodes that agree on those members. */
     uint64_t live_digest, newcomers_digest, missing_digest;
-    bool backs_transfers; /* the node holds data, so ring.forget_dead_ms does not apply */
+    uint32_t voters_digest; /* of their names only, whether they are live or not */
+    bool backs_transfers;   /* the node holds data, so ring.forget_dead_ms does not apply */
 };
 
 /* Includes a member that has temporarily shed its keys because it is unhealthy. */

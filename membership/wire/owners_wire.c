@@ -52,6 +52,8 @@ void wire_summary_put(struct bytes_writer *writer, const struct list_summary *su
     bytes_put_u64(writer, version->forgotten_ms);
     bytes_put_u32(writer, summary->break_from_s);
     bytes_put_u32(writer, summary->break_until_s);
+    bytes_put_u32(writer, summary->version.voters);
+    bytes_put_u32(writer, summary->version.break_voters);
     bytes_put_u32(writer, summary->forget_dead_ms);
     bytes_put_u64(writer, summary->live);
     bytes_put_u64(writer, summary->votes);
@@ -72,6 +74,8 @@ static void get_summary(struct bytes_reader *reader, struct list_summary *summar
     summary->version.forgotten_ms = bytes_get_u64(reader);
     summary->break_from_s = bytes_get_u32(reader);
     summary->break_until_s = bytes_get_u32(reader);
+    summary->version.voters = bytes_get_u32(reader);
+    summary->version.break_voters = bytes_get_u32(reader);
     summary->forget_dead_ms = bytes_get_u32(reader);
     summary->live = bytes_get_u64(reader);
     summary->votes = bytes_get_u64(reader);

@@ -25,6 +25,7 @@
  *               bit 4: forming; bit 5: it has a majority; bit 6: it keeps the records of the dead
  *          u64  lineage, u64 ms since the confirmation, u64 when it last forgot an owner
  *          u32  1 + seconds since its last break began, u32 likewise since it ended; 0 for none
+ *          u32  digest of the voters at its last confirmation, u32 likewise before that break
  *          u32  ring.forget_dead_ms
  *          u64  digest of the live owners, u64 of the votes
  *          u32  digest of the evictions, u32 of the records
@@ -70,7 +71,7 @@ void wire_owners_put(struct bytes_writer *writer, const struct wire_owners *mess
 /* Call this after the last item. `header` is a copy of the writer from before wire_owners_put. */
 void wire_owners_finish(struct bytes_writer header, const struct bytes_writer *writer,
                         const struct wire_owners *message);
-enum { WIRE_SUMMARY_BYTES = 61 };
+enum { WIRE_SUMMARY_BYTES = 69 };
 /* Call this last. */
 void wire_summary_put(struct bytes_writer *writer, const struct list_summary *summary);
 /* Also validates the items, and narrows the reader to them. */

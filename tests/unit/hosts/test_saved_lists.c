@@ -290,3 +290,25 @@ Test(saved_lists, a_power_failure_undoes_no_eviction) {
     settle();
     expect_missing(running(), 0);
 }
+
+/* The others have saved an earlier date than h0 has, but the same voters. */
+Test(saved_lists, a_machine_that_survives_a_power_failure_takes_the_newer_list) {
+    use_storage_policy();
+    configure(~0U, "tombstone.hours", "1");
+    start(HOSTS(0, 3), 0);
+    run_maintained(4 * MINUTE);
+    for (int host = 1; host <= 3; host++) {
+        power_off(host);
+    }
+    run(40 * SECOND);
+    partition(HOST(0));
+    start(HOSTS(1, 3), 1);
+    settle();
+    deploy_twice();
+    run(130 * MINUTE);
+    partition(0);
+    join(0, 9);
+    settle();
+    expect_missing(running(), 0);
+    cr_assert_eq(with_majority(), running());
+}
