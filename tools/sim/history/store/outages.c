@@ -91,6 +91,7 @@ void outage_displace(struct cluster *cluster) {
     step_wait_up_to(cluster, hangs ? 60 : 5);
     step_disturb(cluster);
     step_bring_back(cluster);
+    absent->may_lack_vote = true; /* a visitor may have been its substitute */
     step_maybe_take_down(cluster, absent);
     cluster_wait(cluster, 10);
     step_end_outage(cluster);
