@@ -8,7 +8,7 @@
  * probes to adapt, during which each probe would fail and cause more traffic.
  *
  * A delay that persists although the regular probes lose no ping belongs to the path, and becomes
- * usual. */
+ * usual: quickly if no ping times out either, and otherwise over minutes. */
 #include "membership/detector/detector_internal.h"
 
 #include "base/mutant.h"
@@ -18,7 +18,8 @@
 enum {
     LOSSLESS_PROBES = 4,
     LATE_LEAD = 4,
-    RISE_DIVISOR = 4,
+    CALM_PERIODS = 10,
+    RISE_DIVISOR = 8,
     FALL_DIVISOR = 64,      /* so the usual time stays near that of the zone's most distant peers */
     SEQUENCES_MAX = 1 << 16 /* an older ACK does not answer a ping of this process */
 };
@@ -114,9 +115,11 @@ void congestion_acked(struct detector *detector, const struct incoming *ack) {
     } else if (us > distance_us(detector, ack->peer) + margin_us) {
         note_late(detector, index, peers_slot(&detector->peers, ack->peer), us);
     }
-    if (is_first_try && delay->first_tries == LOSSLESS_PROBES) {
+    /* Overloaded hosts delay packets without losing them, but they make pings time out. */
+    if (delay->doubted_ns + CALM_PERIODS * settings->period_ns <= detector->now_ns) {
         learn_usual(delay, us, RISE_DIVISOR);
-    } else if (delay->late_count == 0 && !repeat_budget_is_congested(budget, detector->now_ns)) {
+    } else if ((is_first_try && delay->first_tries == LOSSLESS_PROBES) ||
+               (delay->late_count == 0 && !repeat_budget_is_congested(budget, detector->now_ns))) {
         learn_usual(delay, us, FALL_DIVISOR);
     }
 }

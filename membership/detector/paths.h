@@ -106,6 +106,7 @@ struct zone_delay {
     uint8_t first_tries; /* consecutive periodic probes whose first ping was answered */
     bool is_probed;      /* that of the latest one has not been yet */
     uint64_t next_report_ns;
+    uint64_t doubted_ns; /* when a peer last needed a check */
 };
 
 /* The peers that share a budget. */

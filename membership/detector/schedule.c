@@ -112,6 +112,12 @@ static uint64_t probe_length(const struct detector *detector, const struct peer 
     uint64_t length_ns = (1 + INDIRECT_TIMEOUTS) * timeout_ns;
     /* The indirect stage must leave time for a reply, even from a distant peer. */
     uint64_t longest_ns = 2 * timeout_ns > period_ns ? 2 * timeout_ns : period_ns;
+    /* Congestion delays or loses many pings, so the probe needs all of its retries. Poor local
+     * health does not multiply this, or a link that then fails would be noticed too late. */
+    if (path_budget_is_queued(detector, peer)) {
+        longest_ns =
+            time_later(longest_ns, (1 + INDIRECT_TIMEOUTS) * congestion_timeout_ns(detector, peer));
+    }
     return length_ns < longest_ns ? length_ns : longest_ns;
 }
 

@@ -56,8 +56,8 @@ static bool has_run(const struct impact_result *impact) {
 }
 
 #define STORAGE "set ring.policy storage\n set ring.removal_delay_ms 20000\n"
-#define THIN_LINK                                                                                  \
-    "nodes 30\n zones 3\n duration 175\n at 15 uplink zone 2 2880\n"                               \
+#define THIN_LINK(size)                                                                            \
+    "nodes " size "\n zones 3\n duration 175\n at 15 uplink zone 2 2880\n"                         \
     "at 20 cut zone 2 from not zone 2 for 20\n"
 
 static const struct rule {
@@ -102,8 +102,9 @@ static const struct rule {
      "nodes 60\n duration 45\n at 10 mark\n at 10 cut last 2 from not last 2 for 20\n"},
     {MUTANT_NONE, "a rack that has not noticed its partition finds out", absences_are_found,
      "nodes 60\n duration 30\n at 10 mark\n at 10 cut last 6 from not last 6 for 6\n"},
-    {MUTANT_REPEATS_UNLIMITED, "a thin link recovers from an outage", has_run, THIN_LINK},
-    {MUTANT_CONGESTION_UNNOTICED, "it does because its answers are late", has_run, THIN_LINK},
+    {MUTANT_REPEATS_UNLIMITED, "a thin link recovers from an outage", has_run,
+     THIN_LINK("60") "hints on\n"},
+    {MUTANT_CONGESTION_UNNOTICED, "it does because its answers are late", has_run, THIN_LINK("30")},
     {MUTANT_ANSWERS_EARN_NOTHING, "routes recover quickly after a long partial partition", has_run,
      "nodes 60\n zones 3\n duration 70\n at 20 cut zone 1 from zone 2 for 30\n"},
     /* The storage policy. */

@@ -122,9 +122,8 @@ Test(budget, a_congested_link_that_fails_is_noticed_quickly) {
     cr_assert_gt(self->congestions, 0);
     const uint64_t before = world_counters(0).probes_failed;
     cut_peers = ~UINT64_C(1);
-    run_long(2);
+    run_long(4);
     cr_assert_gt(world_counters(0).probes_failed, before);
-    run_long(2);
     for (uint32_t peer = 1; peer < NODES; peer++) {
         hint(peer);
     }

@@ -7,7 +7,7 @@
  *
  * MAJORITY_PERIODS after the last other fault, every node of a complete cluster has a majority.
  * After TRAFFIC_PERIODS, no uplink is half full, and the cluster sends under twice its idle
- * traffic. Traffic is averaged over WINDOW_PERIODS. */
+ * traffic in one of any two consecutive windows of WINDOW_PERIODS. */
 #include "base/min_max.h"
 #include "tools/sim/checkers/checker.h"
 #include <stdlib.h>
@@ -28,6 +28,7 @@ struct recovery {
     uint64_t window_ns; /* when the window started */
     uint64_t packets;   /* sent before that */
     uint64_t (*offered_ns)[UPLINK_WAYS];
+    bool is_busy;         /* the last window had twice the idle traffic */
     uint64_t reported_ns; /* the end of the fault that was reported last */
 };
 
@@ -126,7 +127,10 @@ static void judge_traffic(struct watch *watch, struct recovery *own) {
     const uint64_t packets = watch_packets_sent(watch) - own->packets;
     const uint64_t idle = IDLE_PACKETS * length_ns * watch->up_count / watch->period_ns +
                           CONTACT_PACKETS * (length_ns / NS_PER_S + 1);
-    const bool is_excessive = percent >= 50 || packets >= 2 * idle;
+    /* In a small cluster, one update or suspicion doubles the traffic of a single window. */
+    const bool was_busy = own->is_busy;
+    own->is_busy = packets >= 2 * idle;
+    const bool is_excessive = percent >= 50 || (own->is_busy && was_busy);
     watch->counts.uplink_percent = percent;
     watch->counts.idle_since_ns =
         is_excessive ? WATCH_NEVER : time_earlier(watch->counts.idle_since_ns, watch->now_ns);
