@@ -31,9 +31,9 @@ henge_sim_test(sim_command TIER ci SANITIZED long
     SCRIPT command.sh ARGUMENTS ${PROJECT_BINARY_DIR}/tools ${PROJECT_SOURCE_DIR})
 henge_sim_test(sim_swarm_sample TIER quick PROGRAM henge_sim ARGUMENTS --swarm --seeds 30 --shrink 20)
 henge_sim_test(sim_thin_link TIER ci PROGRAM henge_sim
-    ARGUMENTS --scenario thin-link --var HINTS=on --var SIZE=30~60 --seeds 2 --shrink 0)
+    ARGUMENTS --scenario thin-link --var HINTS=on --seeds 2 --shrink 0)
 henge_sim_test(sim_slow_and_lossy TIER ci PROGRAM henge_sim
-    ARGUMENTS --scenario slow-and-lossy --shrink 0)
+    ARGUMENTS --scenario slow-and-lossy --var POLICY=storage --shrink 0)
 henge_sim_test(sim_remote_site TIER ci PROGRAM henge_sim
     ARGUMENTS --scenario remote-site --seeds 3 --shrink 0)
 henge_seeds(seeds 300)
