@@ -74,13 +74,15 @@ static enum side update_standing(struct standing *standing, const struct node_st
 }
 
 /* If a partition leaks, refutations from the other side can make a minority's table show a majority
- * again. So while there are suspects, a node's notices claim one only after a new check. */
+ * again. So while there are suspects, a node's notices claim one only after a new check. Of
+ * the many checks in a partition, a few show a majority by chance, so all must have answered it. */
 static void verify_recovery(struct own_side *side, const struct node_state *state) {
     const struct quorum_check *check = &side->cluster.quorum_check;
     if (side->history.current != SIDE_MAJORITY) {
         side->unverified_ns = side->history.lacked_majority_ns = state->now_ns;
     } else if (state->owners->groups[GROUP_OWNERS].suspect == 0 || state->is_udp_blocked ||
-               (check->result != NULL && check->result->started_ns >= side->unverified_ns)) {
+               (check->result != NULL && check->result->started_ns >= side->unverified_ns &&
+                check->result->is_unanimous)) {
         side->unverified_ns = 0;
     } else if (side->unverified_ns != 0) {
         side->history.lacked_majority_ns = state->now_ns;

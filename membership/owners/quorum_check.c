@@ -151,9 +151,12 @@ static bool shows_majority(const struct quorum_check *check, const struct node_s
  * member is silent only if it has missed all tries. */
 static void finish(struct quorum_check *check, const struct node_state *state) {
     struct sample *sample = check->open;
+    sample->is_unanimous = true;
     for (uint32_t i = sample->count; i-- > 0;) {
-        if (status_of(state, &sample->members[i]) != HENGE_ALIVE ||
-            (!sample->members[i].has_answered && check->tries < QUORUM_CHECK_TRIES)) {
+        const bool is_alive = status_of(state, &sample->members[i]) == HENGE_ALIVE;
+        const bool has_answered = sample->members[i].has_answered;
+        sample->is_unanimous &= has_answered || !is_alive;
+        if (!is_alive || (!has_answered && check->tries < QUORUM_CHECK_TRIES)) {
             sample->members[i] = sample->members[--sample->count];
         }
     }

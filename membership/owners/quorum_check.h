@@ -36,6 +36,7 @@ enum {
 struct sample {
     uint64_t started_ns; /* also the nonce */
     uint32_t count;
+    bool is_unanimous; /* it has ended, and all that were asked and are still ALIVE have answered */
     struct sampled {
         uint64_t name_hash, generation;
         uint32_t slot;
