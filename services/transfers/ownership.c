@@ -163,6 +163,7 @@ static bool prepare(struct henge_transfers *transfers, struct change *change, bo
            ranges_subtract(&change->regrouped, memory, &transfers->owns[HENGE_RING_CURRENT]) &&
            ranges_unite(&transfers->outdated, memory, &change->regrouped) &&
            ranges_subtract(&transfers->had, memory, &change->regrouped) &&
+           ranges_subtract(&transfers->disk.claim, memory, &change->lost) &&
            ranges_unite(&transfers->stored, memory, &change->owned);
 }
 
