@@ -49,8 +49,9 @@ Test(bypassing, both_ends_of_a_one_way_cut_skip_each_other_until_it_ends) {
     cr_assert_eq(totals().warning, UINT64_C(2) * THIRD);
     stage_heal(&stage);
     stage_run(&stage, 2 * STAGE_SECOND);
+    cr_assert_eq(totals().skipped + totals().warning, 0);
+    stage_run(&stage, 10 * STAGE_SECOND); /* a sweep may still be waiting for its budget */
     const struct totals healed = totals();
-    cr_assert_eq(healed.skipped + healed.warning, 0);
     stage_run(&stage, 30 * STAGE_SECOND);
     cr_assert_eq(totals().pings, healed.pings);
     cr_assert_eq(stage_end(&stage), 0);

@@ -79,6 +79,26 @@ Test(quorum_writes, a_minority_confirms_nothing) {
     cr_expect_eq(state_of(2), HENGE_TRANSFERS_COMPLETE);
 }
 
+/* Its ranges go and come back while it waits for a majority. */
+Test(quorum_writes, a_range_that_is_lost_during_the_check_is_not_kept) {
+    set_removal_delay(LONG_DELAY);
+    form(MEMBERS);
+    for (int i = 2; i < MEMBERS; i++) {
+        stores_stop(i);
+    }
+    restart(1, 0);
+    stores[1][0].is_stuck = true;
+    for (uint32_t weight = 0; weight <= 1; weight++) {
+        cr_assert_eq(henge_node_set_weight(hosts[1].node, weight), HENGE_OK);
+        run(5 * SECOND);
+    }
+    for (int i = 2; i < MEMBERS; i++) {
+        start_with_disk(i, 0);
+    }
+    run(60 * SECOND);
+    cr_expect_eq(stores_complete_share(1), 0);
+}
+
 /* The ring ends up with the fingerprint that the member has saved. */
 Test(quorum_writes, a_displaced_member_loses_only_those_ranges) {
     set_removal_delay(LONG_DELAY);

@@ -280,6 +280,18 @@ Test(own_side, a_majority_that_returns_among_suspects_is_verified_in_full) {
     }
 }
 
+/* Among the many checks of a minority, some samples show a majority by chance. */
+Test(own_side, a_check_that_some_miss_does_not_verify_a_majority) {
+    form(21);
+    for_each(1, 3, silence);
+    for_each(1, 12, suspect);
+    run(SECOND);
+    for_each(1, 11, announce);
+    run(3 * SECOND);
+    cr_assert(membership_has_majority(node));
+    cr_assert_not(has_had_majority_since(&node->owners->side.history, self->now_ns - NS_PER_S));
+}
+
 Test(own_side, a_check_from_before_the_loss_does_not_verify_a_majority) {
     form(21);
     for_each(1, 9, silence);
