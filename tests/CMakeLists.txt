@@ -24,6 +24,8 @@ if(TARGET mutant_replica)
     get_directory_property(oracle_tests DIRECTORY oracle/data TESTS)
     get_directory_property(replica_tests DIRECTORY unit/replica TESTS)
     get_directory_property(hosts_tests DIRECTORY unit/hosts TESTS)
+    get_directory_property(transfers_tests DIRECTORY unit/transfers TESTS)
     henge_check_test(check_mutants TIER ci
-        SCRIPT checks/mutants.sh ARGUMENTS ${oracle_tests} ${replica_tests} ${hosts_tests})
+        SCRIPT checks/mutants.sh
+        ARGUMENTS ${oracle_tests} ${replica_tests} ${hosts_tests} ${transfers_tests})
 endif()

@@ -13,7 +13,7 @@ check() {
         sed -n 's/^ *BUG(\([A-Z0-9_]*\),.*/\1/p' "$top/tests/sim/mutants.c"
         sed -n 's/^ *{MUTANT_\([A-Z0-9_]*\),.*/\1/p' "$top/tests/sim/stability_mutants.c"
         sed -n 's/^MUTANT_\([A-Z0-9_]*\) .*/\1/p' "$top/tests/compat/lists.sh"
-        printf '%s\n' "$@" | sed -nE 's/^(data_oracle_finds_(replica_)?|replica_finds_|majority_finds_)//p'
+        printf '%s\n' "$@" | sed -nE 's/^(data_oracle_finds_(replica_)?|replica_finds_|majority_finds_|quorum_finds_)//p'
     )) || true
     if [ -n "$untested" ]; then
         echo "no test catches these mutants (docs/testing.md explains how to add one): $untested"
