@@ -155,7 +155,7 @@ void own_record_set_version(struct membership *membership, uint64_t generation, 
         return;
     }
     suspicion_check_self_suspected(&membership->suspicion_check, state);
-    if (!membership_has_majority(membership)) {
+    if (!owners_have_majority(membership->owners)) {
         quiet_healing_refuted(&membership->quiet_healing, state);
     }
     if (version >= VERSION_MAX && node_state_is_active(state)) {

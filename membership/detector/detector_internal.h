@@ -10,7 +10,7 @@
  *     notify.c        reports to the observer, retried until it accepts them
  *     own_liveness.c  this node's version, local health and pauses
  *     datagram_path.c whether this node's datagrams are blocked
- *     link_quality.h  whether it loses many of them, or is dead without knowing
+ *     link_quality.c  whether it loses many of them, or is dead without knowing
  *     congestion.c    whether the link to a zone is congested
  *     paths.h         which peers answer this node directly
  *
@@ -20,7 +20,7 @@
 
 #include "base/random.h"
 #include "membership/detector/detector_types.h"
-#include "membership/detector/link_quality.h"
+#include "membership/detector/link_state.h"
 #include "membership/detector/paths.h"
 #include "membership/detector/peers.h"
 #include "membership/detector/reachability.h"
@@ -267,7 +267,10 @@ bool schedule_is_far(const struct detector *detector, const struct peer *peer);
 /* How long backlogs may delay a reply: this node's backlog, plus as much again at the peer. */
 uint64_t schedule_backlogs(const struct detector *detector);
 /* The delay before a failed send or report is retried. */
-uint64_t schedule_retry(const struct detector *detector);
+static inline uint64_t schedule_retry(const struct detector *detector) {
+    const uint64_t retry_ns = detector->settings.period_ns / RETRY_DIVISOR;
+    return retry_ns > 0 ? retry_ns : 1;
+}
 
 /* probe.c */
 /* Adds at least one probe. Returns false if out of memory or already at PROBES_MAX. */
@@ -424,6 +427,13 @@ void congestion_probed(struct detector *detector, const struct peer *peer);
 void congestion_acked(struct detector *detector, const struct incoming *ack);
 /* The timeout that the congestion of the peer's zone calls for, or 0. */
 uint64_t congestion_timeout_ns(const struct detector *detector, const struct peer *peer);
+
+/* link_quality.c */
+/* Call it just before the next periodic probe begins. By then, the replies that lost the race to
+ * complete the last one have arrived too. */
+void link_quality_sample(struct detector *detector);
+/* Call it for each ACK, NACK and PING for this incarnation, before refuting a held status. */
+void link_quality_received(struct detector *detector, const struct incoming *incoming);
 
 /* own_liveness.c */
 /* Refutes a suspicion with a higher version, unless this node's version is already higher.

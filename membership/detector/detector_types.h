@@ -83,7 +83,7 @@ enum path_flags {
     PATH_BROKEN = 2       /* in addition, other members are known to reach it */
 };
 
-/* See link_quality.h. */
+/* See link_quality.c. */
 enum link_findings {
     LINK_LOSSY = 1,        /* the first ping of most probes is lost */
     LINK_STREAMED = 2,     /* in addition, nearly all of those succeed only over a stream */

@@ -1,4 +1,18 @@
-/* membership/detector/link_quality.c - see link_quality.h. */
+/* membership/detector/link_quality.c - judges this node's own link by how its last periodic probes
+ * were answered. A probe succeeds on any reply, which hides two faults.
+ *
+ * Packet loss. Most probes succeed only on a retry, through an indirect prober or over a stream.
+ * Among thousands of nodes with moderate loss, some node always has such a streak by chance. So the
+ * lost round trips must also pass a sequential test (Page, Biometrika 41, 1954), which weighs a
+ * loss of 40% in each direction against one of 10%.
+ *
+ * A death that this node would not hear of. If a firewall passes only its outgoing connections, its
+ * probes succeed while the others suspect it and declare it dead. Their ACKs over streams say so. A
+ * refutation would bring the node back into their rings until they declare it dead again, so it is
+ * *shut out*: it refutes nothing until one of them reaches it. A single such node also sees that it
+ * gets no pings (reachability.h), but several behind one firewall keep pinging each other.
+ *
+ * The findings are only reported, and move no key. Detector thread only. */
 #include "membership/detector/detector_internal.h"
 
 #include "base/min_max.h"

@@ -75,7 +75,7 @@ static void answer_not_me(struct detector *detector, const struct incoming *inco
 }
 
 /* A process that gets replies only over streams cannot learn in any other way that it has been
- * forgotten, or that its restart has gone unnoticed (link_quality.h). */
+ * forgotten, or that its restart has gone unnoticed (link_quality.c). */
 static struct held held_of_sender(const struct detector *detector, const struct incoming *ping) {
     if (ping->peer != NULL) {
         return send_held(detector, ping->peer);

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <time.h>
 
-enum { TICKS_MAX = 6000, TICK_NS = 10000000 };
+enum { TICKS_MAX = 6000, STEADY_TICKS = 50, TICK_NS = 10000000 };
 
 struct member {
     struct henge_node *node;
@@ -64,15 +64,28 @@ static void poll_member(const struct member *member) {
     }
 }
 
+/* A member whose ring does not have the other yet is complete by itself. */
+static bool shares_data(const struct member *member) {
+    struct henge_reader *reader;
+    const struct henge_view *view;
+    require(henge_reader_create(member->node, "state", &reader) == HENGE_OK, "there is no reader");
+    henge_reader_begin(reader, &view);
+    const size_t members = henge_ring_members_count(henge_view_ring(view, HENGE_RING_CURRENT));
+    henge_reader_end(reader);
+    henge_reader_destroy(reader);
+    return members == 2 && henge_transfers_has(member->transfers, 0, 0);
+}
+
 int main(int argc, char **argv) {
     require(argc == 3, "usage: old_state write|read|declare DIRECTORY");
     const struct member own = start("own", argv[2], NULL, strcmp(argv[1], "declare") == 0);
     if (strcmp(argv[1], "write") == 0) {
         const struct member holder = start("holder", "", &own, false);
-        for (int tick = 0; !henge_transfers_has(holder.transfers, 0, 0); tick++) {
+        for (int tick = 0, steady = 0; steady < STEADY_TICKS; tick++) {
             require(tick < TICKS_MAX, "the holder does not get its data");
             poll_member(&own);
             poll_member(&holder);
+            steady = shares_data(&own) && shares_data(&holder) ? steady + 1 : 0;
         }
     } else {
         for (int tick = 0; tick < 50; tick++) {
