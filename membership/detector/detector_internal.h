@@ -267,10 +267,7 @@ bool schedule_is_far(const struct detector *detector, const struct peer *peer);
 /* How long backlogs may delay a reply: this node's backlog, plus as much again at the peer. */
 uint64_t schedule_backlogs(const struct detector *detector);
 /* The delay before a failed send or report is retried. */
-static inline uint64_t schedule_retry(const struct detector *detector) {
-    const uint64_t retry_ns = detector->settings.period_ns / RETRY_DIVISOR;
-    return retry_ns > 0 ? retry_ns : 1;
-}
+uint64_t schedule_retry(const struct detector *detector);
 
 /* probe.c */
 /* Adds at least one probe. Returns false if out of memory or already at PROBES_MAX. */
