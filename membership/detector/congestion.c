@@ -49,12 +49,13 @@ static uint32_t distance_us(const struct detector *detector, const struct peer *
     return rtt_deviation_us(&rtt) <= smoothed_us / 16 * 9 ? smoothed_us : 0;
 }
 
-static void note_late(struct detector *detector, uint32_t index, uint32_t slot, uint32_t us) {
+/* Returns true if a report is due. */
+static bool note_late(struct detector *detector, uint32_t index, uint32_t slot, uint32_t us) {
     struct repeat_budget *budget = &detector->paths.budgets.of[index];
     struct zone_delay *delay = &detector->paths.zones[index].delay;
     const uint64_t period_ns = detector->settings.period_ns, now_ns = detector->now_ns;
     if (delay->late_count > 0 && delay->late_slot == slot) {
-        return;
+        return false;
     }
     const uint32_t standing_us = delay->late_count > 0 ? min_of(delay->late_us, us) : us;
     delay->late_us = us;
@@ -62,14 +63,15 @@ static void note_late(struct detector *detector, uint32_t index, uint32_t slot, 
     delay->late_slot = (uint16_t)slot;
     const uint32_t needed = repeat_budget_is_congested(budget, now_ns) ? LATE_LEAD / 2 : LATE_LEAD;
     if (delay->late_count < needed || MUTANT(CONGESTION_UNNOTICED)) {
-        return;
+        return false;
     }
     delay->standing_us = standing_us;
-    if (delay->next_report_ns <= now_ns) {
-        delay->next_report_ns = now_ns + period_ns;
-        repeat_budget_congested(budget, period_ns, now_ns);
-        (void)notify(detector, &(struct detector_report){.kind = REPORT_CONGESTED, .slot = slot});
+    if (delay->next_report_ns > now_ns) {
+        return false;
     }
+    delay->next_report_ns = now_ns + period_ns;
+    repeat_budget_congested(budget, period_ns, now_ns);
+    return true;
 }
 
 static void learn_usual(struct zone_delay *delay, uint32_t us, uint32_t rise_divisor) {
@@ -88,12 +90,12 @@ void congestion_probed(struct detector *detector, const struct peer *peer) {
     delay->is_probed = true;
 }
 
-void congestion_acked(struct detector *detector, const struct incoming *ack) {
+bool congestion_acked(struct detector *detector, const struct incoming *ack) {
     const struct detector_settings *settings = &detector->settings;
     const uint32_t us = round_trip_us(detector, ack);
     if (ack->source->stream != 0 || us == 0 || !settings->profile->has_rtt_timeouts ||
         detector->sequence - ack->message->sequence >= SEQUENCES_MAX) {
-        return;
+        return false;
     }
     const uint32_t index = path_budget_index(detector, peers_known(&detector->peers, ack->peer));
     struct zone_delay *delay = &detector->paths.zones[index].delay;
@@ -107,13 +109,14 @@ void congestion_acked(struct detector *detector, const struct incoming *ack) {
         delay->first_tries = (uint8_t)min_of(delay->first_tries + 1, (int)LOSSLESS_PROBES);
     }
     repeat_budget_heard(budget, settings->period_ns, detector->now_ns);
+    bool is_report_due = false;
     if (us <= delay->usual_us + margin_us) {
         delay->late_count = (uint16_t)(delay->late_count - (delay->late_count > 0));
         if (is_first_try) {
             repeat_budget_reopen(budget, detector->now_ns);
         }
     } else if (us > distance_us(detector, ack->peer) + margin_us) {
-        note_late(detector, index, peers_slot(&detector->peers, ack->peer), us);
+        is_report_due = note_late(detector, index, peers_slot(&detector->peers, ack->peer), us);
     }
     /* Overloaded hosts delay packets without losing them, but they make pings time out. */
     if (delay->doubted_ns + CALM_PERIODS * settings->period_ns <= detector->now_ns) {
@@ -122,6 +125,7 @@ void congestion_acked(struct detector *detector, const struct incoming *ack) {
                (delay->late_count == 0 && !repeat_budget_is_congested(budget, detector->now_ns))) {
         learn_usual(delay, us, FALL_DIVISOR);
     }
+    return is_report_due;
 }
 
 uint64_t congestion_timeout_ns(const struct detector *detector, const struct peer *peer) {

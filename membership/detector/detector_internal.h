@@ -420,8 +420,8 @@ void datagram_path_probe_failed(struct detector *detector);
 void congestion_sequence_used(struct detector *detector);
 /* A periodic probe of this peer starts. */
 void congestion_probed(struct detector *detector, const struct peer *peer);
-/* Call it for a known peer's own ACK. */
-void congestion_acked(struct detector *detector, const struct incoming *ack);
+/* Call it for a known peer's own ACK. Returns true if its zone is to be reported as congested. */
+bool congestion_acked(struct detector *detector, const struct incoming *ack);
 /* The timeout that the congestion of the peer's zone calls for, or 0. */
 uint64_t congestion_timeout_ns(const struct detector *detector, const struct peer *peer);
 

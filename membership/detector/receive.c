@@ -224,7 +224,11 @@ static void receive_ack(struct detector *detector, struct incoming *incoming) {
     }
     if (is_own && incoming->peer != NULL) {
         datagram_path_acked(detector, incoming);
-        congestion_acked(detector, incoming);
+        if (congestion_acked(detector, incoming)) {
+            const uint32_t slot = peers_slot(&detector->peers, incoming->peer);
+            (void)notify(detector,
+                         &(struct detector_report){.kind = REPORT_CONGESTED, .slot = slot});
+        }
     }
 }
 
