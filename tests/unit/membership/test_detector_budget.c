@@ -109,7 +109,7 @@ Test(budget, late_answers_limit_hinted_probes_but_not_periodic_ones) {
     (void)hinted_probes_in(5);
     cr_assert_gt(self->congestions, 0);
     const uint64_t before = world_counters(0).probes_sent;
-    cr_assert_leq(hinted_probes_in(10), 2 * ZONES);
+    cr_assert_leq(hinted_probes_in(10), UINT64_C(2) * ZONES);
     cr_assert_geq(world_counters(0).probes_sent - before, 9);
     world.latency_ns = LATENCY;
     run_long(25);

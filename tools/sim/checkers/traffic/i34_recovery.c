@@ -57,7 +57,7 @@ static bool leaves_headroom(const struct watch *watch, uint32_t host, uint8_t ki
 /* When the last fault or action ended, which may be in the future. */
 static uint64_t disturbed_ns(const struct watch *watch) {
     uint64_t last_ns = watch->last_act_ns;
-    for (uint8_t kind = SIM_PAUSE; kind < SIM_ACTION_KINDS; kind++) {
+    for (uint32_t kind = SIM_PAUSE; kind < SIM_ACTION_KINDS; kind++) {
         last_ns = time_later(last_ns, watch->network_ns[kind]);
         for (uint32_t host = 0; host < watch->hosts_count; host++) {
             const uint64_t end_ns = watch->hosts[host].fault_ns[kind];
