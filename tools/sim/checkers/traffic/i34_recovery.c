@@ -61,7 +61,7 @@ static uint64_t disturbed_ns(const struct watch *watch) {
         last_ns = time_later(last_ns, watch->network_ns[kind]);
         for (uint32_t host = 0; host < watch->hosts_count; host++) {
             const uint64_t end_ns = watch->hosts[host].fault_ns[kind];
-            if (end_ns <= watch->now_ns || !leaves_headroom(watch, host, kind)) {
+            if (end_ns <= watch->now_ns || !leaves_headroom(watch, host, (uint8_t)kind)) {
                 last_ns = time_later(last_ns, end_ns);
             }
         }
