@@ -85,10 +85,14 @@ struct absence_result absence_reported(struct absence *absence, const struct nod
     /* Of two voters, neither has a majority without the other, so the one that noticed prevails. */
     const bool prevails =
         report->had_majority || (was_unnoticed && owner_list_electorate_size(state->owners) == 2);
-    /* Only a majority removes a member, so that needs no judgment of the sides. */
+    /* Only a majority removes a member, so that needs no judgment of the sides. But a peer that has
+     * restarted may report a removal from its saved ring, which this node has long dealt with. */
+    const bool is_known =
+        report->versions != 0 && report->versions <= absence->removed.versions_seen;
     const enum verdict verdict =
-        report->is_of_majority ? VERDICT_OUTVOTED
-                               : verdict_of(side_since(history, since_ns), prevails, was_unnoticed);
+        report->is_of_majority && !is_known
+            ? VERDICT_OUTVOTED
+            : verdict_of(side_since(history, since_ns), prevails, was_unnoticed);
     struct absence_result result = {0};
     if (verdict == VERDICT_PRESENT || !node_state_is_active(state) ||
         (is_router(state, report->reporter) && !report->is_of_majority)) {
