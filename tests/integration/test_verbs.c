@@ -62,6 +62,17 @@ static bool wait_metadata(const struct daemon *daemon, const char *who, const ch
     return false;
 }
 
+/* The member table shows a change slightly before the list of events does. */
+static bool wait_event(const struct daemon *daemon, const char *kind, const char *who) {
+    for (int tries = 0; tries < TRIES_MAX; tries++) {
+        if (daemon_events_count(daemon, kind, who) > 0) {
+            return true;
+        }
+        daemon_sleep_ms(20);
+    }
+    return false;
+}
+
 Test(verbs, join_leave_and_join_again) {
     char words[128];
     cr_assert(daemon_start(&daemons[0], directory, "a", patient));
@@ -77,6 +88,7 @@ Test(verbs, join_leave_and_join_again) {
 
     cr_assert_eq(act(&daemons[0], "leave"), 0, "%s", output);
     cr_assert(daemon_wait_status(&daemons[1], "a", "LEFT"));
+    cr_assert(wait_event(&daemons[1], "member-left", "a"));
     cr_assert_not(daemon_suspected_since(&daemons[1], "member-left", "a"));
     cr_assert_str_eq(daemon_info_text(&daemons[0], "name"), "a", "the daemon runs on");
     cr_assert_eq(act(&daemons[0], "members"), 0, "%s", output);
