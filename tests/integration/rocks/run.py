@@ -115,7 +115,10 @@ def missing_log(cluster, member):
     for path in glob.glob(f"{member.name}/shard-0/*.log"):
         os.remove(path)
     for _ in range(2):  # the first attempt leaves a new log behind
-        refuses(member, "lacks acknowledged writes")
+        result = member.run_to_exit()
+        # RocksDB notices the loss by itself if it had already closed one of the logs.
+        reasons = ("lacks acknowledged writes", "Missing WAL")
+        assert result.returncode != 0 and any(text in result.stderr for text in reasons), result
 
 
 def main():
