@@ -8,7 +8,7 @@
  * would come back. The first owner of the key therefore checks all places where one could be:
  *
  *     on an owner                        it writes the tombstone to all of them
- *     in a request that is in flight     it then waits for one interval, which outlasts any request
+ *     in a request that is in flight     it then waits for one interval, longer than any request
  *     on a former owner, or in a fetch   finally it asks henge (henge_transfers_view_is_settled) */
 #include "rpc.h"
 

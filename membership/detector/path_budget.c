@@ -2,7 +2,7 @@
  *
  * A check draws all of its pings before it starts, so it never has to stop halfway. In the end,
  * only the pings that were lost on a working path stay spent. Those are a sign of congestion,
- * whereas the pings to a peer that was cut off are refunded when it returns. */
+ * whereas the pings to a partitioned peer are refunded when it returns. */
 #include "membership/detector/detector_internal.h"
 
 /* Checks in a full reserve, beyond one for each peer. */

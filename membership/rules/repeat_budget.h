@@ -6,7 +6,7 @@
  * (Jacobson, SIGCOMM 1988), the rate grows while few questions are lost, and otherwise falls to a
  * floor, at which time alone refills the budget.
  *
- * A zone that has just been cut off answers nothing either, and a node must still find all of its
+ * A newly partitioned zone answers nothing either, and a node must still find all of its
  * unreachable members quickly. A budget therefore has two accounts:
  *
  *                 pays for                          holds                   refills in
