@@ -32,7 +32,9 @@ static void renew_identity(struct henge_transfers *transfers) {
     struct own_disk *disk = &transfers->disk;
     disk->id = max_of(disk->id + 1, transfers->self->generation);
     disk->is_new = disk->standing == STANDING_DISCARDING; /* any other still has old keys */
+    disk->was_owner &= !disk->is_new;
     set_standing(transfers, STANDING_TRUSTED);
+    witness_resume(transfers);
 }
 
 void admission_doubt(struct henge_transfers *transfers) {
@@ -100,7 +102,7 @@ static bool is_voter(const struct henge_transfers *transfers, const struct store
 }
 
 static bool is_awaited(const struct henge_transfers *transfers, const struct store_peer *peer) {
-    return peer != transfers->self && is_voter(transfers, peer) && peer_is_paired(peer) &&
+    return peer != transfers->self && peer_is_in_a_ring(peer) && peer_is_paired(peer) &&
            peer->marker.disk != 0 && peer->disk.finding == FINDING_NONE;
 }
 
@@ -153,68 +155,106 @@ void admission_testimony(struct henge_transfers *transfers, struct store_peer *p
         return;
     }
     peer->disk.finding = finding;
-    disk->ruling = max_of(disk->ruling, finding);
+    if (is_voter(transfers, peer)) {
+        disk->ruling = max_of(disk->ruling, finding);
+    }
 }
 
-struct ballot {
+struct votes {
     uint32_t voters;
-    uint32_t missing; /* holders that the ring has lost without a removal, so it may be wrong */
-    uint32_t live;    /* members that are up, in either ring */
-    uint32_t answered, vouched, awaited;
+    uint32_t live; /* members that are up, in either ring */
+};
+
+struct ballot {
+    struct votes possible, answered, vouched;
+    uint32_t missing;   /* holders that the ring has lost without a removal, so it may be wrong */
+    uint32_t awaited;   /* voters that should still answer */
     uint32_t unaware;   /* voters that do not know the disk */
+    bool is_founding;   /* no voter has a place, so the ring consists of the joining members */
     bool has_uncovered; /* a voter */
 };
 
-static bool vouches(const struct henge_transfers *transfers, const struct store_peer *peer) {
-    return peer->is_up && peer->disk.finding == FINDING_OWNER && is_voter(transfers, peer);
+static bool vouches(const struct store_peer *peer) {
+    return peer->is_up && peer->disk.finding == FINDING_OWNER && peer_is_in_a_ring(peer);
 }
 
 static struct ballot count_ballot(const struct henge_transfers *transfers) {
-    struct ballot ballot = {.voters = 0};
+    struct ballot ballot = {.is_founding = true};
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
         const bool is_self = peer == transfers->self;
-        ballot.live += peer->is_up && peer_is_in_a_ring(peer);
+        const bool has_answered = is_self || peer_lacks_option(peer) ||
+                                  (peer->is_up && peer->disk.finding != FINDING_NONE);
+        if (peer->is_up && peer_is_in_a_ring(peer)) {
+            ballot.possible.live++;
+            ballot.answered.live += has_answered;
+            ballot.vouched.live += is_self || vouches(peer);
+        }
         if (!is_voter(transfers, peer)) {
             ballot.missing += !is_self && peer_is_missing(peer) && peer->holds.count > 0 &&
                               !peer->disk.is_removed;
             continue;
         }
-        ballot.voters++;
-        ballot.answered += is_self || peer_lacks_option(peer) ||
-                           (peer->is_up && peer->disk.finding != FINDING_NONE);
-        ballot.vouched += is_self || vouches(transfers, peer);
+        ballot.possible.voters++;
+        ballot.answered.voters += has_answered;
+        ballot.vouched.voters += is_self || vouches(peer);
         ballot.awaited += is_awaited(transfers, peer) && !peer->is_suspect;
         ballot.unaware += peer->disk.finding == FINDING_UNKNOWN;
+        ballot.is_founding &= peer->is_up && peer->state == HENGE_RING_JOINING;
         ballot.has_uncovered |= peer->disk.is_uncovered;
     }
     return ballot;
 }
 
-/* A replaced owner stays in the ring for a while, but does not count toward the node's majority. So
- * half is enough if that is all the members that make up that majority. The view can lag behind
- * the majority, so both must have been steady. */
+/* The node's majority counts joining members, but not a replaced owner that is still in the ring. So
+ * half is enough if all the members that make up that majority agree. The view can lag behind the
+ * majority, so both must have been steady. */
 static bool is_carried(const struct henge_transfers *transfers, const struct ballot *ballot,
-                       uint32_t votes) {
+                       struct votes votes) {
     const bool is_steady = transfers->now_ns - transfers->disk.majority_ns >= STRAGGLERS_NS;
-    return is_majority(votes, ballot->voters + ballot->missing) ||
-           (2 * votes == ballot->voters && votes == ballot->live && ballot->missing == 0 &&
-            is_steady);
+    return is_majority(votes.voters, ballot->possible.voters + ballot->missing) ||
+           (2 * votes.voters == ballot->possible.voters && votes.live == ballot->possible.live &&
+            ballot->missing == 0 && is_steady);
+}
+
+/* Returns whether so many members can acknowledge a write. */
+static bool can_write(const struct henge_transfers *transfers, uint32_t members) {
+    return is_majority(members, transfers->replicas);
 }
 
 static bool has_quorum(const struct henge_transfers *transfers, const struct ballot *ballot) {
     const bool is_outsider = !is_voter(transfers, transfers->self);
-    return ballot->voters + ballot->missing == 0 ||
+    /* Members that have left start without a list of owners. If they meet each other first, they
+     * found a second cluster, and only the holders that they remember give that away. */
+    if (ballot->is_founding && can_write(transfers, ballot->missing)) {
+        return false;
+    }
+    return ballot->possible.voters + ballot->missing == 0 ||
            is_carried(transfers, ballot, ballot->answered) ||
-           (is_outsider && is_majority(ballot->answered, ballot->voters));
+           (is_outsider && is_majority(ballot->answered.voters, ballot->possible.voters));
+}
+
+/* The rings that it saw while it was checked were unreliable, but it serves under this one. */
+static void admit(struct henge_transfers *transfers) {
+    struct own_disk *disk = &transfers->disk;
+    set_standing(transfers, STANDING_CLAIMING);
+    witness_resume(transfers);
+    if (transfers->self->is_in_ring[HENGE_RING_CURRENT] &&
+        !ranges_intersect(&disk->claim, &transfers->memory, &transfers->owns[HENGE_RING_CURRENT])) {
+        ranges_clear(&disk->claim, &transfers->memory);
+    }
 }
 
 static void decide_admission(struct henge_transfers *transfers, const struct ballot *ballot) {
     struct own_disk *disk = &transfers->disk;
-    /* A member that has kept its place cannot have been retired. */
+    /* A member that has kept its place cannot have been retired, and too few owners cannot have
+     * deleted any keys. */
     const bool is_forgotten = disk->ruling == FINDING_UNKNOWN && !disk->is_new &&
-                              !is_voter(transfers, transfers->self) && !ballot->has_uncovered;
-    if (disk->ruling == FINDING_RETIRED && !MUTANT(RETIRED_DISK_READMITTED)) {
+                              !is_voter(transfers, transfers->self) && !ballot->has_uncovered &&
+                              can_write(transfers, ballot->possible.voters);
+    /* A disk that has never been an owner has only copies, so no operator has to decide. */
+    if ((disk->ruling == FINDING_RETIRED && !MUTANT(RETIRED_DISK_READMITTED)) ||
+        (is_forgotten && !disk->was_owner)) {
         discard(transfers);
     } else if (disk->ruling == FINDING_EVICTED || disk->ruling == FINDING_SUPERSEDED ||
                is_forgotten) {
@@ -226,18 +266,20 @@ static void decide_admission(struct henge_transfers *transfers, const struct bal
     } else if (disk->ruling >= FINDING_RETIRING) {
         renew_identity(transfers);
     } else if (disk->standing == STANDING_CHECKING) {
-        set_standing(transfers, STANDING_CLAIMING);
+        admit(transfers);
     }
 }
 
 /* Adds the piece to the complete ranges, if enough witnesses vouch for it. */
 static bool confirm(struct henge_transfers *transfers, const void *context, struct range *piece) {
     const struct ballot *ballot = context;
-    uint32_t votes = ballot->vouched;
+    struct votes votes = ballot->vouched;
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
-        votes -= peer->disk.doubts.count > 0 && vouches(transfers, peer) &&
-                 ranges_cut(&peer->disk.doubts, piece);
+        if (peer->disk.doubts.count > 0 && vouches(peer) && ranges_cut(&peer->disk.doubts, piece)) {
+            votes.voters -= is_voter(transfers, peer);
+            votes.live--;
+        }
     }
     const bool is_owned = ranges_cut(&transfers->owns[HENGE_RING_CURRENT], piece);
     if (ranges_cut(&transfers->had, piece) || !is_owned || !is_carried(transfers, ballot, votes)) {
@@ -304,7 +346,8 @@ static uint64_t check(struct henge_transfers *transfers) {
     const struct ballot ballot = count_ballot(transfers);
     const bool is_late = transfers->now_ns - disk->round_ns >= STRAGGLERS_NS;
     /* Outdated members can give each other a place, until the majority's notice takes it away. */
-    const bool is_suspicious = !disk->is_new && is_majority(ballot.unaware, ballot.voters) &&
+    const bool is_suspicious = !disk->is_new &&
+                               is_majority(ballot.unaware, ballot.possible.voters) &&
                                transfers->now_ns - disk->round_ns < NOTICE_NS;
     if (!transfers->is_pending && !is_suspicious && has_quorum(transfers, &ballot) &&
         (ballot.awaited == 0 || is_late)) {
@@ -340,14 +383,15 @@ static void update_coverage(struct henge_transfers *transfers) {
     const size_t owners = henge_ring_members_count(transfers->rings[HENGE_RING_CURRENT]);
     if (is_mixed && disk_is_admitted(transfers)) {
         disk->is_covered = disk->is_covering = false;
-    } else if (!disk->is_covered && !disk->is_covering && !is_undeclared) {
+    } else if ((!disk->is_covered || disk->is_restored) && !disk->is_covering && !is_undeclared) {
         for (uint32_t i = 0; i < peers->count; i++) {
             debts_owe_all(transfers, peers->all[i]);
         }
         disk->is_covering = transfers->is_sweeping = true;
     } else if (disk->is_covering && !is_in_debt && owners > transfers->replicas / 2) {
         disk->is_covered = true;
-        disk->is_covering = false;
+        disk->is_covering = disk->is_restored = false;
+        transfers->save_ns = 0;
     }
     if (disk->is_covered != was_covered) {
         transfers->save_ns = transfers->view_number = 0;
@@ -356,6 +400,16 @@ static void update_coverage(struct henge_transfers *transfers) {
             disk->is_covered
                 ? "its data has been handed off, so the rules for quorum writes now apply to it"
                 : "the rules for quorum writes are suspended, because a member runs without them or lacks space for its marker");
+    }
+}
+
+/* A member that is alone and joining is in its own ring only for lack of another. */
+static void note_ownership(struct henge_transfers *transfers) {
+    const struct store_peer *self = transfers->self;
+    if (!transfers->disk.was_owner && self->is_in_ring[HENGE_RING_CURRENT] &&
+        (self->state != HENGE_RING_JOINING || transfers->has_had_peers)) {
+        transfers->disk.was_owner = true;
+        transfers->save_ns = 0;
     }
 }
 
@@ -376,5 +430,6 @@ uint64_t admission_step(struct henge_transfers *transfers) {
         return transfers->now_ns + ASK_NS;
     }
     update_coverage(transfers);
+    note_ownership(transfers);
     return is_asking(transfers) ? check(transfers) : TIME_NEVER;
 }

@@ -12,7 +12,8 @@
  *
  * The rules apply to *covered* disks only, which hold no acknowledged write that a majority of the
  * owners has not had. A disk is uncovered if it had data before the option, or has met a store
- * without it, until it has handed off everything once more. */
+ * without it, until it has handed off everything once more. A *restored* disk is covered, but is not
+ * retired until it has done the same. */
 #ifndef SERVICES_TRANSFERS_DISK_H
 #define SERVICES_TRANSFERS_DISK_H
 
@@ -30,6 +31,7 @@ enum disk_fate {
 /* What a witness says about a disk. Part of the wire format. */
 enum finding {
     FINDING_NONE = 0, /* it has not answered */
+    FINDING_EMPTY,    /* it does not know the disk, but has no complete copy of anything either */
     FINDING_UNKNOWN,
     FINDING_KNOWN,        /* it cannot say what the disk has owned */
     FINDING_OWNER,        /* of all its ranges throughout, but certainly not of those listed */
@@ -48,12 +50,13 @@ struct peer_disk {
     uint8_t checks;      /* of the marker at that time */
     enum disk_fate fate;
     bool is_uncovered;    /* known to be, which includes any store without the option */
+    bool is_restored;     /* see struct own_disk */
     struct ranges lapsed; /* it may not know that it has not owned these throughout */
     bool missed_lapses;   /* it was down for some of them, while this store had a majority */
     bool is_removed; /* the node's list of owners has accounted for its absence from the ring */
 
     uint64_t watching_ns;     /* since when it has certainly seen the rings for itself */
-    bool saw_lapses;          /* it has been ALIVE and TRUSTED since the first of them */
+    bool saw_lapses;          /* it has not been declared dead since the first of them */
     bool is_updated;          /* its record has changed since it last lost a range */
     enum finding finding;     /* its answer to this store's check */
     uint64_t heard_from;      /* the first hash that this answer does not cover yet */
@@ -67,13 +70,16 @@ struct own_disk {
     enum standing standing;
     uint64_t trusted_generation; /* the last one in which it was TRUSTED */
     bool is_covered;
+    bool is_restored;    /* it may have writes that no owner has, so it must not be retired */
     bool is_new;         /* it has no old keys, and it may be that no witness knows it yet */
+    bool was_owner;      /* or may have been, so it may have more than copies of others' keys */
     bool is_superseded;  /* REFUSED: its name belongs to another disk */
     struct ranges claim; /* complete before the restart or absence, and not confirmed since */
 
     uint8_t checks;      /* completed by this process; wraps around */
+    uint8_t moves;       /* changes of its current ranges; wraps around */
     bool was_absent;     /* set by a scan, and handled later in the same poll */
-    bool is_covering;    /* the debts that will make it covered have been added */
+    bool is_covering;    /* it has added the debts that hand off everything */
     bool must_delete;    /* DISCARDING: the application has yet to take the DELETE */
     enum finding ruling; /* the gravest finding of this check */
     uint64_t round;      /* of the check; 0: begin another */

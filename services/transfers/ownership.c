@@ -163,7 +163,8 @@ static bool prepare(struct henge_transfers *transfers, struct change *change, bo
            ranges_subtract(&change->regrouped, memory, &transfers->owns[HENGE_RING_CURRENT]) &&
            ranges_unite(&transfers->outdated, memory, &change->regrouped) &&
            ranges_subtract(&transfers->had, memory, &change->regrouped) &&
-           ranges_subtract(&transfers->disk.claim, memory, &change->lost) &&
+           (transfers->disk.standing == STANDING_CHECKING || /* see admit in admission.c */
+            ranges_subtract(&transfers->disk.claim, memory, &change->lost)) &&
            ranges_unite(&transfers->stored, memory, &change->owned);
 }
 
@@ -180,6 +181,7 @@ static void commit(struct henge_transfers *transfers, struct change *change, boo
         henge_ring_fingerprint(transfers->rings[HENGE_RING_NEXT])) {
         transfers->fingerprint_ns = transfers->now_ns;
     }
+    transfers->disk.moves += transfers->self->digest_change[HENGE_RING_CURRENT] != 0;
     for (enum henge_ring_which which = 0; which <= HENGE_RING_NEXT; which++) {
         for (uint32_t i = 0; i < transfers->peers.count; i++) {
             struct store_peer *peer = transfers->peers.all[i];

@@ -241,12 +241,19 @@ static bool mark_disk(const struct henge_transfers *transfers, struct marker *ma
     marker->disk = disk->id;
     marker->standing = disk->standing;
     marker->is_covered = disk->is_covered;
+    marker->is_restored = disk->is_restored;
     marker->checks = disk->checks;
+    /* A new record shows the witnesses that it has seen the ring change. */
+    if (has_next_ranges(transfers) &&
+        transfers->now_ns - transfers->changed_ns >= stagger_ns(transfers)) {
+        marker->moves = disk->moves % MARKER_MOVES;
+    }
     marker->is_tidy = transfers->tidy_ns != TIME_NEVER &&
                       (before.is_tidy || transfers->now_ns - transfers->tidy_ns >=
                                              TIDY_PAUSE_NS + stagger_ns(transfers));
     return marker->disk != before.disk || marker->standing != before.standing ||
            marker->is_covered != before.is_covered || marker->checks != before.checks ||
+           marker->is_restored != before.is_restored || marker->moves != before.moves ||
            marker->is_tidy != before.is_tidy;
 }
 

@@ -15,8 +15,14 @@
 /* Stores begin this far apart, so that few of them have to ask. */
 #define STAGGER_NS (500 * NS_PER_MS)
 
+/* Returns whether a refill from the other owners can replace its disk. */
+static bool is_replaceable(const struct store_peer *peer) {
+    return !peer->is_up && !peer->disk.is_uncovered &&
+           (!peer->disk.is_restored || peer->disk.fate == FATE_EVICTED);
+}
+
 static bool is_candidate(const struct store_peer *peer) {
-    return peer_disk_is_covered(peer) && !peer->is_up && !peer_is_in_a_ring(peer) &&
+    return peer_disk_is_covered(peer) && is_replaceable(peer) && !peer_is_in_a_ring(peer) &&
            (peer->disk.fate < FATE_EVICTED || !peer->is_out);
 }
 
@@ -80,7 +86,7 @@ void retirement_answer(struct henge_transfers *transfers, const struct store_pee
         return;
     }
     const bool confirms = header->serial == rings_of(transfers) && has_refilled(transfers) &&
-                          (member == NULL || (!member->is_up && !member->disk.is_uncovered));
+                          (member == NULL || is_replaceable(member));
     if (member != NULL) {
         learn(transfers, member, disk, confirms ? FATE_RETIRING : FATE_HOLDER);
     }

@@ -17,7 +17,8 @@ static bool is_outstanding(const struct store_peer *peer) {
 
 bool settled_is_tidy(const struct henge_transfers *transfers) {
     bool is_tidy = transfers->disk.standing == STANDING_TRUSTED && transfers->disk.is_covered &&
-                   has_next_ranges(transfers) && !fetches_are_running(transfers) &&
+                   !transfers->disk.is_restored && has_next_ranges(transfers) &&
+                   !fetches_are_running(transfers) &&
                    ((!has_surplus(transfers) && transfers->deleted.count == 0) ||
                     MUTANT(SETTLED_IGNORES_HOLDERS));
     for (uint32_t i = 0; is_tidy && i < transfers->peers.count; i++) {
@@ -34,7 +35,9 @@ static bool is_present(const struct store_peer *peer) {
 
 static bool is_in_order(const struct store_peer *peer) {
     if (!peer_is_in_a_ring(peer)) {
-        return !peer->is_up || peer_is_void(peer) || peer->marker.is_tidy;
+        /* A marker that is only tidy may date from when it was an owner. */
+        return !peer->is_up || peer_is_void(peer) ||
+               (peer->marker.is_tidy && peer->marker.is_clear);
     }
     return peer_is_steady(peer) && peer->marker.is_tidy && peer->marker.digest == peer_digest(peer);
 }

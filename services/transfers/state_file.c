@@ -24,11 +24,12 @@
  *          set  debts to it
  *     with has_quorum_writes only (disk.h). Earlier releases ignore this part, and drop it:
  *          u64 disk, u64 generation in which it was last trusted, u8 enum standing
- *          u8   bit 0: covered; bit 1: new; bit 2: superseded
+ *          u8   bit 0: covered; bit 1: new; bit 2: superseded; bit 3: has never been an owner;
+ *               bit 4: restored
  *          set  ranges that are complete or claimed
  *          u32  number of other members, then for each:
  *               u64 name hash, u64 disk, u64 generation, u8 checks, u8 enum disk_fate
- *               u8  bit 0: uncovered; bit 1: has missed lapses; bit 2: removed
+ *               u8  bit 0: uncovered; bit 1: has missed lapses; bit 2: removed; bit 3: restored
  *               set lapses
  *     u64  XXH3 (64 bits, seed 0) of all preceding bytes
  *
@@ -48,8 +49,19 @@
 
 enum { MAGIC = 0x4f545348 /* "HSTO" */, FORMAT = 1, SUFFIX_BYTES = 16, CHECKSUM_BYTES = 8 };
 enum { PEER_OUT = 1 << 0, PEER_HAD_STORE = 1 << 1, PEER_OWED_ALL = 1 << 2, PEER_CLEAR = 1 << 3 };
-enum { DISK_COVERED = 1 << 0, DISK_NEW = 1 << 1, DISK_SUPERSEDED = 1 << 2 };
-enum { OTHER_UNCOVERED = 1 << 0, OTHER_MISSED_LAPSES = 1 << 1, OTHER_REMOVED = 1 << 2 };
+enum {
+    DISK_COVERED = 1 << 0,
+    DISK_NEW = 1 << 1,
+    DISK_SUPERSEDED = 1 << 2,
+    DISK_PENDING = 1 << 3,
+    DISK_RESTORED = 1 << 4
+};
+enum {
+    OTHER_UNCOVERED = 1 << 0,
+    OTHER_MISSED_LAPSES = 1 << 1,
+    OTHER_REMOVED = 1 << 2,
+    OTHER_RESTORED = 1 << 3
+};
 enum { DISK_RECORD_BYTES = 32, TALLY_PATH_BYTES = DATA_PATH_BYTES + sizeof(".rings") };
 
 #define RETRY_NS (1 * NS_PER_S)
@@ -115,7 +127,9 @@ static void put_disks(const struct henge_transfers *transfers, const struct rang
     bytes_put_u64(writer, own->trusted_generation);
     bytes_put_u8(writer, (uint8_t)own->standing);
     bytes_put_u8(writer, (own->is_covered ? DISK_COVERED : 0) | (own->is_new ? DISK_NEW : 0) |
-                             (own->is_superseded ? DISK_SUPERSEDED : 0));
+                             (own->is_superseded ? DISK_SUPERSEDED : 0) |
+                             (own->was_owner ? 0 : DISK_PENDING) |
+                             (own->is_restored ? DISK_RESTORED : 0));
     put_ranges(writer, complete);
     bytes_put_u32(writer, transfers->peers.count - 1);
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
@@ -128,7 +142,8 @@ static void put_disks(const struct henge_transfers *transfers, const struct rang
             bytes_put_u8(writer, (uint8_t)peer->disk.fate);
             bytes_put_u8(writer, (peer->disk.is_uncovered ? OTHER_UNCOVERED : 0) |
                                      (peer->disk.missed_lapses ? OTHER_MISSED_LAPSES : 0) |
-                                     (peer->disk.is_removed ? OTHER_REMOVED : 0));
+                                     (peer->disk.is_removed ? OTHER_REMOVED : 0) |
+                                     (peer->disk.is_restored ? OTHER_RESTORED : 0));
             put_ranges(writer, &peer->disk.lapsed);
         }
     }
@@ -295,6 +310,7 @@ static enum henge_status get_peer_disk(struct henge_transfers *transfers,
     const uint8_t flags = bytes_get_u8(reader);
     peer->disk.is_uncovered = (flags & OTHER_UNCOVERED) != 0;
     peer->disk.missed_lapses = (flags & OTHER_MISSED_LAPSES) != 0;
+    peer->disk.is_restored = (flags & OTHER_RESTORED) != 0;
     peer->disk.is_removed = (flags & OTHER_REMOVED) != 0;
     return get_ranges(reader, &transfers->memory, &peer->disk.lapsed);
 }
@@ -315,6 +331,8 @@ static enum henge_status get_disks(struct henge_transfers *transfers, struct byt
     own->standing = reader->failed ? STANDING_TRUSTED : (enum standing)standing;
     own->is_covered = (flags & DISK_COVERED) != 0;
     own->is_new = (flags & DISK_NEW) != 0;
+    own->is_restored = (flags & DISK_RESTORED) != 0;
+    own->was_owner = (flags & DISK_PENDING) == 0;
     own->is_superseded = (flags & DISK_SUPERSEDED) != 0;
     enum henge_status status = get_ranges(reader, &transfers->memory, &own->claim);
     for (uint32_t count = bytes_get_u32(reader); count > 0 && status == HENGE_OK; count--) {
@@ -449,7 +467,11 @@ static void resume_disk(struct henge_transfers *transfers,
                         const struct previous_run *run, bool is_valid) {
     struct own_disk *disk = &transfers->disk;
     const bool is_same = is_valid && disk->id != 0 && !options->is_empty && !options->is_restored;
-    disk->is_covered = options->is_empty || (is_same && disk->is_covered && run->has_same_replicas);
+    disk->is_covered = options->is_empty || options->is_restored ||
+                       (is_same && disk->is_covered && run->has_same_replicas);
+    disk->is_restored =
+        !options->is_empty && (options->is_restored || (is_same && disk->is_restored));
+    disk->was_owner = !options->is_empty && (!is_same || disk->was_owner || !run->has_all_rings);
     if (!is_same) {
         disk->id = max_of(disk->id + 1, generation);
         disk->is_new = true;

@@ -271,6 +271,8 @@ bool debts_step(struct henge_transfers *transfers);
 /* Records that the peer has lost or gained a range of the current ring. */
 bool witness_move(struct henge_transfers *transfers, struct store_peer *peer, struct range range,
                   bool is_loss);
+/* Records the losses that it ignored while its own disk was being checked, if they still hold. */
+void witness_resume(struct henge_transfers *transfers);
 /* This store may have missed rings, so it cannot vouch for the peer until it has seen it again. */
 void witness_abstain(struct henge_transfers *transfers, struct store_peer *peer);
 /* Replaces the record of the peer's disk. */

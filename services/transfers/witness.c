@@ -21,6 +21,11 @@ static bool can_claim(const struct store_peer *peer) {
     return peer_disk_is_covered(peer) && peer->disk.fate < FATE_EVICTED;
 }
 
+/* In a minority, everyone seems to be down. */
+static bool is_known_dead(const struct henge_transfers *transfers, const struct store_peer *peer) {
+    return !peer->is_up && sees_majority(transfers) && transfers->disk.standing == STANDING_TRUSTED;
+}
+
 bool witness_move(struct henge_transfers *transfers, struct store_peer *peer, struct range range,
                   bool is_loss) {
     /* A store that is being checked has only just started or returned, so its rings are unreliable.
@@ -30,12 +35,28 @@ bool witness_move(struct henge_transfers *transfers, struct store_peer *peer, st
         return true;
     }
     peer->disk.watching_ns = transfers->now_ns;
-    peer->disk.saw_lapses =
-        is_watching(peer) && (peer->disk.saw_lapses || peer->disk.lapsed.count == 0);
+    peer->disk.saw_lapses = peer->is_up && (peer->disk.saw_lapses || peer->disk.lapsed.count == 0);
     peer->disk.is_updated &= !is_loss;
-    peer->disk.missed_lapses |=
-        !peer->is_up && sees_majority(transfers) && transfers->disk.standing == STANDING_TRUSTED;
+    peer->disk.missed_lapses |= is_known_dead(transfers, peer);
     return ranges_add(&peer->disk.lapsed, &transfers->memory, range);
+}
+
+static bool note_loss(struct henge_transfers *transfers, const void *holder, struct range *piece) {
+    struct owners owners = {.count = 0};
+    struct store_peer *peer =
+        peer_table_find(&transfers->peers, ((const struct store_peer *)holder)->id);
+    owners_add(transfers, transfers->rings[HENGE_RING_CURRENT], transfers->replicas, piece,
+               &owners);
+    return owners_have(&owners, peer) || witness_move(transfers, peer, *piece, true);
+}
+
+void witness_resume(struct henge_transfers *transfers) {
+    for (struct store_peer *peer = transfers->peers.holders; peer != NULL;
+         peer = peer->next_holder) {
+        if (!for_each_piece(transfers, &peer->holds, note_loss, peer)) {
+            witness_abstain(transfers, peer);
+        }
+    }
 }
 
 void witness_abstain(struct henge_transfers *transfers, struct store_peer *peer) {
@@ -49,6 +70,7 @@ void witness_abstain(struct henge_transfers *transfers, struct store_peer *peer)
 void witness_adopt(struct henge_transfers *transfers, struct store_peer *peer, uint64_t disk) {
     peer->disk.id = disk;
     peer->disk.fate = FATE_HOLDER;
+    peer->disk.is_restored = false;
     witness_abstain(transfers, peer);
 }
 
@@ -98,6 +120,10 @@ void witness_marker(struct henge_transfers *transfers, struct store_peer *peer,
         disk->is_uncovered = !marker->is_covered;
         witness_abstain(transfers, peer);
     }
+    if (disk->is_restored != marker->is_restored) {
+        disk->is_restored = marker->is_restored;
+        transfers->save_ns = 0;
+    }
     if (disk->is_uncovered && peer->is_up) {
         disk->fate = FATE_HOLDER;
     }
@@ -118,9 +144,9 @@ static bool has_caught_up(const struct store_peer *peer) {
 void witness_step(struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         struct store_peer *peer = transfers->peers.all[i];
+        peer->disk.saw_lapses &= !is_known_dead(transfers, peer);
         if (peer->disk.id == 0 || !is_watching(peer)) {
             peer->disk.watching_ns = transfers->now_ns;
-            peer->disk.saw_lapses = false;
         } else if ((peer->disk.lapsed.count > 0 || peer->disk.generation != peer->generation) &&
                    (has_caught_up(peer) ||
                     transfers->now_ns - peer->disk.watching_ns >= WATCHED_NS)) {
@@ -136,8 +162,12 @@ static enum finding finding_of(const struct henge_transfers *transfers,
                                            [FATE_EVICTED] = FINDING_EVICTED,
                                            [FATE_RETIRED] = FINDING_RETIRED};
     const struct peer_disk *disk = &peer->disk;
-    if (disk->id != id) {
-        return disk->id > id ? FINDING_SUPERSEDED : FINDING_UNKNOWN;
+    if (disk->id > id) {
+        return FINDING_SUPERSEDED;
+    }
+    if (disk->id < id) {
+        return transfers->had.count + transfers->disk.claim.count > 0 ? FINDING_UNKNOWN
+                                                                      : FINDING_EMPTY;
     }
     if (disk->is_uncovered) {
         return FINDING_KNOWN;

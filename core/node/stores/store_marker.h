@@ -6,7 +6,8 @@
  *
  * The fields are hexadecimal numbers, and struct marker describes them. Releases up to 0.6.0 write
  * only the first five, and ignore the others. STATE has `standing` in bits 0 to 2, `is_covered` in
- * bit 3, `is_tidy` in bit 4, and `checks` from bit 8.
+ * bit 3, `is_tidy` in bit 4, `moves` in bits 5 to 7, `checks` in bits 8 to 15, and `is_restored` in
+ * bit 16.
  *
  * Markers pace joins, drains and restarts. They are never evidence for a DELETE, because a digest
  * recurs when a ring changes back. */
@@ -19,7 +20,8 @@
 enum {
     STORE_LINKS_MAX = 32, /* stores per node */
     STORE_MARKER_BYTES = 80,
-    MARKER_NO_MAJORITY = UINT8_MAX /* see `missing` */
+    MARKER_NO_MAJORITY = UINT8_MAX, /* see `missing` */
+    MARKER_MOVES = 8
 };
 
 #define STORE_MARKER_PREFIX "henge.store."
@@ -51,8 +53,9 @@ struct marker {
 
     uint64_t disk; /* 0: it does not have has_quorum_writes, nor the next fields */
     enum standing standing;
-    bool is_covered;
+    bool is_covered, is_restored;
     bool is_tidy;   /* see services/transfers/settled.c */
+    uint8_t moves;  /* changes with its current ranges; below MARKER_MOVES */
     uint8_t checks; /* changes whenever it becomes TRUSTED */
 };
 

@@ -51,6 +51,7 @@ static bool open_transfers(struct member *member) {
         return false;
     }
     require(status, "henge_transfers_create");
+    losses_opened(member);
     member->is_empty = member->is_restored = false;
     return true;
 }

@@ -83,10 +83,20 @@ static bool agrees_on_key(const struct member *member, uint32_t key, member_set 
                       member->name, key));
 }
 
+/* A disk that was given up took a copy with it, and only a new owner replaces that. */
+static uint32_t copies_needed(uint32_t owners) {
+    bool lacks_successor = false;
+    for (uint32_t i = 0; i < world.stores_used && owners < world.parameters.replicas; i++) {
+        lacks_successor |= world.members[i].has_old_disk;
+    }
+    if (lacks_successor && owners > 1) {
+        return owners - 1;
+    }
+    return world.parameters.uses_quorums && writes_quorum() < owners ? writes_quorum() : owners;
+}
+
 static bool is_on_owners(uint32_t key, member_set owners) {
-    const uint32_t count = set_count(owners);
-    const uint32_t needed =
-        world.parameters.uses_quorums && writes_quorum() < count ? writes_quorum() : count;
+    const uint32_t needed = copies_needed(set_count(owners));
     write_set on_at_least[HENGE_ROUTE_OWNERS_MAX + 1] = {UINT64_MAX};
     for (uint32_t i = 0; i < world.stores_used; i++) {
         for (uint32_t copies = needed; copies > 0 && set_has(owners, i); copies--) {
@@ -137,6 +147,20 @@ static bool is_converged(void) {
            holds_for_all(is_active, roster) && is_data_in_place(roster);
 }
 
+static bool misses_holder(const struct member *member, const struct member *holder) {
+    static struct henge_condition_state active[HENGE_CONDITIONS_MAX];
+    size_t count;
+    active[0].size_bytes = sizeof(active[0]);
+    require(henge_conditions_get(member->node, active, HENGE_CONDITIONS_MAX, &count),
+            "henge_conditions_get");
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(active[i].name, "holders_missing") == 0) {
+            return strstr(active[i].cause, holder->name) != NULL;
+        }
+    }
+    return false;
+}
+
 /* Unless all members declare their quorum, one that was given up is a holder until it is evicted.
  * If they do, it may still be needed because other copies have lapsed too, but then henge must name
  * it. */
@@ -146,6 +170,9 @@ static bool needs_eviction(const struct member *dead) {
         if (world.members[i].state == MEMBER_SERVING &&
             henge_stats_get(world.members[i].node, &stats) == HENGE_OK &&
             stats.transfers_is_blocked && strcmp(stats.transfers_waiting_for, dead->name) == 0) {
+            return true;
+        }
+        if (world.members[i].state == MEMBER_SERVING && misses_holder(&world.members[i], dead)) {
             return true;
         }
     }

@@ -148,7 +148,8 @@ struct key {
     write_set settled; /* was on all owners at the last settled point */
     member_set settled_owners;
     write_set deleted;   /* must never be read again */
-    write_set revivable; /* except these, which were deleted when a disk was restored with them */
+    write_set revivable; /* except these: see losses_opened */
+    write_set collected; /* deleted, and their tombstones have been dropped */
     member_set kept;     /* see quorum/copies.h */
 };
 

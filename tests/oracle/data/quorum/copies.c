@@ -73,6 +73,17 @@ static bool has_witnesses(member_set up) {
     return 2 * set_count(witnesses) > set_count(members);
 }
 
+static member_set complete_among(member_set up, uint32_t key) {
+    const uint64_t hash = world.keys[key].hash;
+    member_set complete = 0;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        if (set_has(up, i) && henge_transfers_has(world.members[i].transfers, hash - 1, hash)) {
+            complete |= set_of(i);
+        }
+    }
+    return complete;
+}
+
 static bool can_read_all(const struct member *member, member_set up, bool is_overdue) {
     if (henge_transfers_sees_majority(member->transfers) != has_majority(member)) {
         if (is_overdue) {
@@ -87,8 +98,10 @@ static bool can_read_all(const struct member *member, member_set up, bool is_ove
         if (writes_is_acknowledged(&owners, intact | (up & ~owners.current)) &&
             !requests_read(member, key)) {
             if (is_overdue) {
-                fail(FAILURE_UNAVAILABLE, "%s cannot read key %u, although %s have kept it",
-                     member->name, key, text_of_set(intact).chars);
+                fail(FAILURE_UNAVAILABLE,
+                     "%s cannot read key %u, although %s have kept it; %s are complete",
+                     member->name, key, text_of_set(intact).chars,
+                     text_of_set(complete_among(up, key)).chars);
             }
             return false;
         }

@@ -54,11 +54,17 @@ static void declare(struct member *member) {
     member->is_restored = draw_chance(DICE_SCHEDULE, 35);
     tally("snapshots and refused disks", member->is_restored ? "vouched for" : "erased");
     trace(member, "FAULT the operator %s its keys", member->is_restored ? "vouches for" : "erases");
-    for (uint32_t key = 0; key < KEYS && member->is_restored; key++) {
-        world.keys[key].revivable |= member->disk[key] & ~world.keys[key].acknowledged;
-    }
     if (!member->is_restored) {
         erase(member);
+    }
+}
+
+void losses_opened(const struct member *member) {
+    const bool is_unchecked = member->is_restored || !member->declares_quorum;
+    for (uint32_t key = 0; key < KEYS && is_unchecked; key++) {
+        const struct key *state = &world.keys[key];
+        const write_set deleted = member->is_restored ? ~state->acknowledged : state->collected;
+        world.keys[key].revivable |= member->disk[key] & deleted;
     }
 }
 

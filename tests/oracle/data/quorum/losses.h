@@ -11,6 +11,9 @@ extern const struct fault disk_faults[];
 void losses_begin_round(void);
 /* Runs the evictions that are due. */
 void losses_tick(void);
+/* Call this when a member has created its transfers. A disk that is restored, or that runs without
+ * the option, may bring back the deleted records that it has. */
+void losses_opened(const struct member *member);
 /* What the operator does after henge has refused the disk of this member, which has stopped. */
 void losses_refused(struct member *member);
 void losses_end(void);

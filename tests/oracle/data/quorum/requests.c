@@ -111,6 +111,7 @@ static void collect(const struct member *coordinator, uint32_t key) {
         }
     }
     world.keys[key].deleted |= tombstones;
+    world.keys[key].collected |= tombstones;
     tally("requests", "collections of tombstones");
     if (key == tracing.key) {
         trace(coordinator, "drops the tombstones %#llx on %s", (unsigned long long)tombstones,
