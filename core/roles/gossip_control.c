@@ -4,7 +4,6 @@
  * checked in every loop iteration until they finish. Each function here returns false while its
  * call is still in progress. */
 #include "base/assert.h"
-#include "base/clock.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "core/node/node_halves.h"
@@ -21,6 +20,7 @@
 #include "core/background/maintenance.h"
 #include "core/background/seed_names.h"
 #include "core/roles/store_link.h"
+#include "core/roles/store_record.h"
 #include "core/roles/topology_link.h"
 #include "core/events/subscriptions.h"
 #include "core/record/copy_report.h"
@@ -264,7 +264,7 @@ static enum henge_status set_pair(const struct control *control, uint64_t now_ns
         membership_own_fields(node->gossip->membership, &fields);
         (void)own_record_set_pair(&fields, SPACE_REPORT_KEY, NULL);
         (void)own_record_set_pair(&fields, COPY_REPORT_KEY, NULL);
-        store_links_unlist(node, &fields);
+        store_record_unlist(node, &fields);
         status = put_pair(control, &fields, &problem, now_ns);
     }
     if (problem != NULL) {

@@ -2,19 +2,17 @@
 #include "core/roles/store_link.h"
 #include "base/hash.h"
 #include "core/health/condition_posts.h"
-#include "core/node/own_record.h"
 #include "core/health/down_members.h"
 #include "core/runtime/runtime_internal.h"
 #include "core/storage/ring_tally.h"
 #include "core/roles/role_loop.h"
+#include "core/roles/store_record.h"
 #include "core/events/subscriptions.h"
 #include "membership/wire/message.h"
 #include "ring/zone_risk.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-
-enum { KEY_BYTES = 32, ARRIVED_BYTES = 17 };
 
 /* --- Notes --- */
 
@@ -54,12 +52,6 @@ size_t store_datagram_bytes_max(const struct henge_node *node) {
 }
 
 /* --- Recording --- */
-
-/* Relaxed: the signal of the descriptor and the store to recorded_view both release it. */
-static void wake(struct store_link *link) {
-    atomic_store_explicit(&link->has_input, true, memory_order_relaxed);
-    subscription_signal(link->events);
-}
 
 static void release_rings(struct store_link *link, uint32_t first, uint32_t count) {
     for (uint32_t i = first; i < first + count; i++) {
@@ -114,7 +106,7 @@ static void record_rings(struct henge_node *node, struct store_link *link) {
         link->rings[link->rings_count].number = ++link->rings_recorded;
         link->rings[link->rings_count++].follows_gap = is_full;
         tally_rings(node, link);
-        wake(link);
+        store_link_wake(link);
         link->zone_risk = ring_zone_risk_update(old != NULL ? old->ring : NULL, link->zone_risk,
                                                 rings[HENGE_RING_CURRENT]->ring, link->replicas);
         shared_ring_release(old);
@@ -140,7 +132,7 @@ void store_links_step(struct henge_node *node) {
             if (link->role[0] == '\0' ? link->has_majority && !has_majority
                                       : link->has_role_majority && !has_role_majority) {
                 link->has_lost_majority = true;
-                wake(link);
+                store_link_wake(link);
             }
             link->has_majority = has_majority;
             link->has_role_majority = has_role_majority;
@@ -161,7 +153,7 @@ static void record_change(struct henge_node *node, struct store_link *link,
         note->generation = generation;
         store_notes_append(&link->changes, note);
     }
-    wake(link);
+    store_link_wake(link);
 }
 
 /* A node that has lost its place waits for every store again, however late one is polled. */
@@ -230,104 +222,13 @@ bool store_links_receive(struct henge_node *node, const uint8_t *message, size_t
             note->member = header.source_name_hash;
             note->generation = header.source_generation;
             store_notes_append(&link->datagrams, note);
-            wake(link);
+            store_link_wake(link);
         }
     }
     return true;
 }
 
-/* --- The node's record --- */
-
-/* Older releases know only one pair per node, so it covers all stores that have the first one's
- * role. */
-static uint64_t common_arrived(const struct henge_node *node) {
-    const struct store_link *first = node->store_links;
-    ASSERT(first != NULL);
-    for (const struct store_link *link = first; link != NULL; link = link->next) {
-        if (link->role_id == first->role_id && link->arrived != first->arrived) {
-            return 0;
-        }
-    }
-    return first->arrived;
-}
-
-static void write_key(const struct store_link *link, char key_out[KEY_BYTES]) {
-    (void)snprintf(key_out, KEY_BYTES, STORE_MARKER_PREFIX "%02" PRIu32, link->index);
-}
-
-/* Fails if the record has no space for the markers. */
-static enum henge_status publish_with_markers(struct henge_node *node, const char *arrived,
-                                              uint64_t now_ns) {
-    struct record_fields fields;
-    char keys[STORE_LINKS_MAX][KEY_BYTES];
-    membership_own_fields(node->gossip->membership, &fields);
-    enum henge_status status = own_record_set_pair(&fields, STORE_ARRIVED_KEY, arrived);
-    for (const struct store_link *link = node->store_links; link != NULL && status == HENGE_OK;
-         link = link->next) {
-        write_key(link, keys[link->index]);
-        status = own_record_set_pair(&fields, keys[link->index],
-                                     link->marker[0] != '\0' ? link->marker : NULL);
-        status = status == HENGE_NOT_FOUND ? HENGE_OK : status;
-    }
-    return status == HENGE_OK ? membership_set_payload(node->gossip->membership, &fields, now_ns)
-                              : status;
-}
-
-void store_links_unlist(struct henge_node *node, struct record_fields *fields) {
-    uint16_t kept = 0;
-    for (uint16_t i = 0; i < fields->metadata_count; i++) {
-        if (strncmp(fields->metadata[i].key, STORE_MARKER_PREFIX, strlen(STORE_MARKER_PREFIX)) !=
-            0) {
-            fields->metadata[kept++] = fields->metadata[i];
-        }
-    }
-    fields->metadata_count = kept;
-    for (struct store_link *link = node->store_links; link != NULL; link = link->next) {
-        wake(link); /* it now gets the markers from STORE_TAKE */
-    }
-}
-
-/* The new payload version makes the other stores ask for the markers. */
-static enum henge_status publish_without_markers(struct henge_node *node, const char *arrived,
-                                                 uint64_t now_ns) {
-    struct record_fields fields;
-    membership_own_fields(node->gossip->membership, &fields);
-    store_links_unlist(node, &fields);
-    const enum henge_status status = own_record_set_pair(&fields, STORE_ARRIVED_KEY, arrived);
-    return status == HENGE_OK ? membership_set_payload(node->gossip->membership, &fields, now_ns)
-                              : status;
-}
-
-/* Changes both pairs in one update of the record. An empty marker is removed. */
-static enum henge_status announce(struct henge_node *node, struct store_link *link,
-                                  const char *marker, uint64_t now_ns) {
-    char arrived[ARRIVED_BYTES];
-    char before[STORE_MARKER_BYTES];
-    (void)snprintf(arrived, sizeof(arrived), "%016" PRIx64, common_arrived(node));
-    memcpy(before, link->marker, sizeof(before));
-    (void)snprintf(link->marker, sizeof(link->marker), "%s", marker);
-    enum henge_status status = publish_with_markers(node, arrived, now_ns);
-    if (status == HENGE_FULL || status == HENGE_INVALID) {
-        status = publish_without_markers(node, arrived, now_ns);
-    }
-    if (status != HENGE_OK) {
-        memcpy(link->marker, before, sizeof(before));
-    }
-    return status;
-}
-
-static void copy_unlisted(const struct henge_node *node, struct store_unlisted *unlisted_out) {
-    const struct record *record = membership_member(node->gossip->membership, 0)->record;
-    char key[KEY_BYTES];
-    unlisted_out->payload_version = record->payload_version;
-    unlisted_out->count = 0;
-    for (const struct store_link *link = node->store_links; link != NULL; link = link->next) {
-        write_key(link, key);
-        if (link->marker[0] != '\0' && record_metadata_get(record, key) == NULL) {
-            memcpy(unlisted_out->markers[unlisted_out->count++], link->marker, STORE_MARKER_BYTES);
-        }
-    }
-}
+/* --- Calls --- */
 
 /* A node stays JOINING until the last of its stores has its data. No store sends it back there. */
 static void await_data(const struct henge_node *node) {
@@ -533,14 +434,15 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         return attach(node, call);
     case STORE_TAKE:
         take(call->link, call);
-        copy_unlisted(node, call->unlisted);
+        store_record_unlisted(node, call->unlisted);
         return HENGE_OK;
     case STORE_GIVE:
         give(loop, node, call);
         return HENGE_OK;
     case STORE_DETACH:
         if (call->marker == NULL) {
-            (void)announce(node, call->link, "", now_ns); /* at worst a stale marker stays behind */
+            (void)store_record_announce(node, call->link, "",
+                                        now_ns); /* at worst a stale marker stays behind */
         }
         detach(node, call->link);
         report_conditions(node);
@@ -558,7 +460,7 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
             tally_rings(node, call->link);
         }
         call->link->arrived = call->arrived;
-        status = announce(node, call->link, call->marker, now_ns);
+        status = store_record_announce(node, call->link, call->marker, now_ns);
         break;
     case STORE_AWAIT_DATA:
         call->link->awaits_data = call->awaits_data;

@@ -10,41 +10,11 @@
 #ifndef CORE_ROLES_STORE_LINK_H
 #define CORE_ROLES_STORE_LINK_H
 
-#include "base/memory.h"
-#include "core/node/stores/store_marker.h"
-#include "henge/conditions.h"
-#include "henge/node.h"
-#include <stdatomic.h>
-
-enum {
-    STORE_RINGS_MAX = 16,   /* ring changes that may wait for a poll */
-    STORE_NOTES_MAX = 1024, /* deaths that may wait for a poll, and as many datagrams */
-    STORE_ANY_INSTANCE = 0  /* a datagram with this receiver goes to every store of the node */
-};
-
-#define STORE_DEFAULT_NAME "transfers"
+#include "core/roles/store_link_types.h"
 
 struct member_change;
 struct packet_source;
-struct record_fields;
 struct role_loop;
-
-enum store_note_kind { STORE_DATAGRAM = 0, STORE_MEMBER_DOWN, STORE_MEMBER_EVICTED };
-
-/* A datagram from or to another member, or a change of its status. In the runtime's memory. */
-struct store_note {
-    struct store_note *next;
-    enum store_note_kind kind;
-    uint64_t member; /* name hash */
-    uint64_t generation;
-    uint32_t size;   /* the size of the datagram's body */
-    uint8_t bytes[]; /* the body; starts with the receiving store's instance (u32) */
-};
-
-struct store_notes {
-    struct store_note *first, *last;
-    uint32_t count;
-};
 
 /* Returns NULL if out of memory. */
 struct store_note *store_note_create(struct memory *memory, enum store_note_kind kind,
@@ -52,115 +22,6 @@ struct store_note *store_note_create(struct memory *memory, enum store_note_kind
 void store_notes_append(struct store_notes *notes, struct store_note *note);
 void store_notes_drop_first(struct store_notes *notes, struct memory *memory);
 void store_notes_clear(struct store_notes *notes, struct memory *memory);
-
-struct store_rings {
-    const struct henge_ring *ring[2]; /* by enum henge_ring_which */
-    uint32_t number;                  /* counts the pairs of the link, from 1 */
-    bool follows_gap;                 /* rings before these were dropped: the queue was full */
-};
-
-/* The markers of a node whose record has no space for them (services/transfers/marker.h). */
-struct store_unlisted {
-    uint32_t payload_version; /* of the record to which they belong */
-    uint32_t count;           /* 0: they are in the record */
-    char markers[STORE_LINKS_MAX][STORE_MARKER_BYTES];
-};
-
-enum store_condition {
-    STORE_HANDOFF_STALLED = 0,
-    STORE_HOLDERS_MISSING,
-    STORE_DISK_REFUSED,
-    STORE_CONDITIONS
-};
-
-struct store_link {
-    /* Set by STORE_ATTACH. */
-    uint32_t instance; /* never repeats on this node */
-    uint32_t replicas;
-    uint32_t role_id;
-    uint32_t name_id;    /* differs between the stores of one role, even if their names do not */
-    bool has_name_clash; /* another store had the same role and name */
-    _Atomic bool has_input;
-    _Atomic bool is_settled;        /* written by the store: no data has to move; relaxed */
-    _Atomic uint64_t recorded_view; /* rings are recorded up to and including this view */
-
-    struct store_link *next;
-    struct henge_events *events; /* its descriptor wakes the store */
-    char role[HENGE_LABEL_BYTES];
-    uint32_t index; /* in the key of its marker */
-    struct {
-        struct shared_ring *ring[2];
-        uint32_t number;
-        bool follows_gap;
-    } rings[STORE_RINGS_MAX];
-    uint32_t rings_count, rings_recorded;
-    int tally; /* the store's descriptor of ring_tally.h; -1: none */
-    struct store_notes changes, datagrams;
-    bool has_lost_changes;
-    uint64_t *absent; /* name hashes of the missing members that the store waits for */
-    uint32_t absent_count;
-    char marker[STORE_MARKER_BYTES]; /* empty: there is none */
-    uint64_t arrived;
-    bool awaits_data;
-    bool has_majority, has_role_majority; /* the node's, when the store was last woken for them */
-    bool has_lost_majority;               /* since the last TAKE */
-    double zone_risk;                     /* ring_zone_risk of the last current ring */
-    struct henge_condition_state conditions[STORE_CONDITIONS];
-    uint8_t percent; /* see STORE_PROGRESS */
-    char blocker[HENGE_NAME_BYTES];
-};
-
-enum store_operation {
-    STORE_ATTACH = 0,
-    STORE_DETACH,
-    STORE_TAKE,
-    STORE_GIVE,
-    STORE_ANNOUNCE,
-    STORE_AWAIT_DATA,
-    STORE_CONDITION,
-    STORE_PROGRESS
-};
-
-/* The argument of CONTROL_STORE. */
-struct store_call {
-    enum store_operation operation;
-    struct store_link *link; /* ATTACH sets it */
-
-    /* ATTACH */
-    const char *role, *name;
-    uint32_t replicas;
-    struct henge_events *events;
-
-    /* TAKE fills these. The rings stay valid until GIVE releases them, and TAKE repeats them. */
-    struct store_rings rings[STORE_RINGS_MAX - 1];
-    uint32_t rings_count;
-    struct store_notes changes, datagrams;
-    bool has_lost_changes, has_lost_majority;
-    struct store_unlisted *unlisted;
-
-    /* GIVE */
-    uint32_t rings_released;      /* the oldest ones */
-    struct store_notes *outgoing; /* datagrams for which there is no buffer stay in the list */
-    struct epoch_entry *retired;  /* a list of objects to release once no reader can see them */
-    bool has_absent;              /* the link takes over `absent`, which may be NULL */
-    uint64_t *absent;
-    uint32_t absent_count;
-
-    /* ANNOUNCE */
-    int tally;          /* ring_tally.h; -1: none */
-    const char *marker; /* also for DETACH, which removes the marker if this is NULL */
-    uint64_t arrived;   /* the fingerprint of a ring for which the store has all data, or 0 */
-
-    bool awaits_data; /* AWAIT_DATA */
-
-    /* CONDITION: the texts are empty if it does not hold. */
-    enum store_condition condition;
-    const struct henge_condition_state *texts;
-
-    /* PROGRESS: as in struct marker, but exact, and with the blocker's name or "". */
-    uint8_t percent;
-    const char *blocker;
-};
 
 /* Any thread. The largest body of a datagram. */
 size_t store_datagram_bytes_max(const struct henge_node *node);
@@ -174,8 +35,6 @@ bool store_links_receive(struct henge_node *node, const uint8_t *message, size_t
 void store_links_published(struct henge_node *node);
 /* Wakes the stores if the node has gained or lost a majority, which takes no event and no view. */
 void store_links_step(struct henge_node *node);
-/* Removes all markers from the fields, which gives their space to the application's metadata. */
-void store_links_unlist(struct henge_node *node, struct record_fields *fields);
 /* A gossip_node hook. `context` is the node. */
 void store_links_member_changed(void *context, const struct member_change *change);
 /* Evicts a member that the table no longer lists. Returns whether any store was waiting for it. */

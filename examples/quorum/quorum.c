@@ -118,7 +118,7 @@ static bool try_to_store(struct operation *operation) {
     struct response response;
     struct votes stored = {0};
     while (!is_quorum(stored) && rpc_await(&round, &response)) {
-        add_vote(&stored, &operation->route, response.slot, true);
+        add_vote(&stored, &operation->route, response.slot, response.reply.is_complete);
     }
     return is_quorum(stored);
 }

@@ -3,9 +3,8 @@
  *
  * It takes a majority to admit the disk, and to confirm each range of its claim. One witness that
  * is certain is enough to deny either. */
-#include "base/log.h"
 #include "base/min_max.h"
-#include "membership/rules/majority.h"
+#include "services/transfers/ballot.h"
 #include "services/transfers/outgoing.h"
 
 #define ASK_NS (250 * NS_PER_MS)
@@ -95,17 +94,6 @@ static bool is_asking(const struct henge_transfers *transfers) {
     return disk->standing == STANDING_CHECKING || disk->standing == STANDING_CLAIMING;
 }
 
-/* While the whole cluster is joining, there is only a next ring. */
-static bool is_voter(const struct henge_transfers *transfers, const struct store_peer *peer) {
-    const bool has_owners = henge_ring_members_count(transfers->rings[HENGE_RING_CURRENT]) > 0;
-    return peer->is_in_ring[has_owners ? HENGE_RING_CURRENT : HENGE_RING_NEXT];
-}
-
-static bool is_awaited(const struct henge_transfers *transfers, const struct store_peer *peer) {
-    return peer != transfers->self && peer_is_in_a_ring(peer) && peer_is_paired(peer) &&
-           peer->marker.disk != 0 && peer->disk.finding == FINDING_NONE;
-}
-
 static void ask(struct henge_transfers *transfers, const struct store_peer *peer) {
     const struct own_disk *disk = &transfers->disk;
     struct message message;
@@ -139,7 +127,7 @@ void admission_testimony(struct henge_transfers *transfers, struct store_peer *p
     struct own_disk *disk = &transfers->disk;
     struct store_entry covered;
     if (!is_asking(transfers) || disk->round == 0 || header->round != disk->round ||
-        header->serial > FINDING_RETIRED || !is_awaited(transfers, peer) || header->count == 0 ||
+        header->serial > FINDING_RETIRED || !ballot_awaits(transfers, peer) || header->count == 0 ||
         !store_entry_get(reader, header->kind, &covered) ||
         covered.range.first != peer->disk.heard_from) {
         return;
@@ -155,83 +143,9 @@ void admission_testimony(struct henge_transfers *transfers, struct store_peer *p
         return;
     }
     peer->disk.finding = finding;
-    if (is_voter(transfers, peer)) {
+    if (ballot_is_voter(transfers, peer)) {
         disk->ruling = max_of(disk->ruling, finding);
     }
-}
-
-struct votes {
-    uint32_t voters;
-    uint32_t live; /* members that are up, in either ring */
-};
-
-struct ballot {
-    struct votes possible, answered, vouched;
-    uint32_t missing;   /* holders that the ring has lost without a removal, so it may be wrong */
-    uint32_t awaited;   /* voters that should still answer */
-    uint32_t unaware;   /* voters that do not know the disk */
-    bool is_founding;   /* no voter has a place, so the ring consists of the joining members */
-    bool has_uncovered; /* a voter */
-};
-
-static bool vouches(const struct store_peer *peer) {
-    return peer->is_up && peer->disk.finding == FINDING_OWNER && peer_is_in_a_ring(peer);
-}
-
-static struct ballot count_ballot(const struct henge_transfers *transfers) {
-    struct ballot ballot = {.is_founding = true};
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        const struct store_peer *peer = transfers->peers.all[i];
-        const bool is_self = peer == transfers->self;
-        const bool has_answered = is_self || peer_lacks_option(peer) ||
-                                  (peer->is_up && peer->disk.finding != FINDING_NONE);
-        if (peer->is_up && peer_is_in_a_ring(peer)) {
-            ballot.possible.live++;
-            ballot.answered.live += has_answered;
-            ballot.vouched.live += is_self || vouches(peer);
-        }
-        if (!is_voter(transfers, peer)) {
-            ballot.missing += !is_self && peer_is_missing(peer) && peer->holds.count > 0 &&
-                              !peer->disk.is_removed;
-            continue;
-        }
-        ballot.possible.voters++;
-        ballot.answered.voters += has_answered;
-        ballot.vouched.voters += is_self || vouches(peer);
-        ballot.awaited += is_awaited(transfers, peer) && !peer->is_suspect;
-        ballot.unaware += peer->disk.finding == FINDING_UNKNOWN;
-        ballot.is_founding &= peer->is_up && peer->state == HENGE_RING_JOINING;
-        ballot.has_uncovered |= peer->disk.is_uncovered;
-    }
-    return ballot;
-}
-
-/* The node's majority counts joining members, but not a replaced owner that is still in the ring. So
- * half is enough if all the members that make up that majority agree. The view can lag behind the
- * majority, so both must have been steady. */
-static bool is_carried(const struct henge_transfers *transfers, const struct ballot *ballot,
-                       struct votes votes) {
-    const bool is_steady = transfers->now_ns - transfers->disk.majority_ns >= STRAGGLERS_NS;
-    return is_majority(votes.voters, ballot->possible.voters + ballot->missing) ||
-           (2 * votes.voters == ballot->possible.voters && votes.live == ballot->possible.live &&
-            ballot->missing == 0 && is_steady);
-}
-
-/* Returns whether so many members can acknowledge a write. */
-static bool can_write(const struct henge_transfers *transfers, uint32_t members) {
-    return is_majority(members, transfers->replicas);
-}
-
-static bool has_quorum(const struct henge_transfers *transfers, const struct ballot *ballot) {
-    const bool is_outsider = !is_voter(transfers, transfers->self);
-    /* Members that have left start without a list of owners. If they meet each other first, they
-     * found a second cluster, and only the holders that they remember give that away. */
-    if (ballot->is_founding && can_write(transfers, ballot->missing)) {
-        return false;
-    }
-    return ballot->possible.voters + ballot->missing == 0 ||
-           is_carried(transfers, ballot, ballot->answered) ||
-           (is_outsider && is_majority(ballot->answered.voters, ballot->possible.voters));
 }
 
 /* The rings that it saw while it was checked were unreliable, but it serves under this one. */
@@ -250,7 +164,8 @@ static void decide_admission(struct henge_transfers *transfers, const struct bal
     /* A member that has kept its place cannot have been retired, and too few owners cannot have
      * deleted any keys. */
     const bool is_forgotten = disk->ruling == FINDING_UNKNOWN && !disk->is_new &&
-                              !is_voter(transfers, transfers->self) && !ballot->has_uncovered &&
+                              !ballot_is_voter(transfers, transfers->self) &&
+                              !ballot->has_uncovered &&
                               can_write(transfers, ballot->possible.voters);
     /* A disk that has never been an owner has only copies, so no operator has to decide. */
     if ((disk->ruling == FINDING_RETIRED && !MUTANT(RETIRED_DISK_READMITTED)) ||
@@ -273,16 +188,10 @@ static void decide_admission(struct henge_transfers *transfers, const struct bal
 /* Adds the piece to the complete ranges, if enough witnesses vouch for it. */
 static bool confirm(struct henge_transfers *transfers, const void *context, struct range *piece) {
     const struct ballot *ballot = context;
-    struct votes votes = ballot->vouched;
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        const struct store_peer *peer = transfers->peers.all[i];
-        if (peer->disk.doubts.count > 0 && vouches(peer) && ranges_cut(&peer->disk.doubts, piece)) {
-            votes.voters -= is_voter(transfers, peer);
-            votes.live--;
-        }
-    }
+    const struct votes votes = ballot_votes_for(transfers, ballot, piece);
     const bool is_owned = ranges_cut(&transfers->owns[HENGE_RING_CURRENT], piece);
-    if (ranges_cut(&transfers->had, piece) || !is_owned || !is_carried(transfers, ballot, votes)) {
+    if (ranges_cut(&transfers->had, piece) || !is_owned ||
+        !ballot_is_carried(transfers, ballot, votes)) {
         return true;
     }
     fetches_cancel_fills(transfers, &(const struct ranges){.all = piece, .count = 1});
@@ -300,7 +209,7 @@ static void decide_claim(struct henge_transfers *transfers, const struct ballot 
     if (disk->ruling == FINDING_ROLLED_BACK || ballot->has_uncovered || !disk->is_covered) {
         ranges_clear(&disk->claim, memory);
     }
-    if (has_place && is_carried(transfers, ballot, ballot->vouched)) {
+    if (has_place && ballot_is_carried(transfers, ballot, ballot->vouched)) {
         (void)for_each_piece(transfers, &disk->claim, confirm, ballot); /* or at the next poll */
     }
     if (!ranges_find_difference(&disk->claim, &transfers->had, 0, &open) ||
@@ -330,7 +239,7 @@ static void ask_witnesses(struct henge_transfers *transfers, bool is_late) {
     const uint64_t start = hash64_pair(disk->id, transfers->now_ns) % peers->count;
     for (uint32_t i = 0; i < peers->count && transfers->outgoing.count < OUTGOING_MAX; i++) {
         const struct store_peer *peer = peers->all[(start + i) % peers->count];
-        if (is_awaited(transfers, peer)) {
+        if (ballot_awaits(transfers, peer)) {
             ask(transfers, peer);
         }
     }
@@ -343,13 +252,13 @@ static uint64_t check(struct henge_transfers *transfers) {
         begin_round(transfers);
     }
     disk->majority_ns = sees_majority(transfers) ? disk->majority_ns : transfers->now_ns;
-    const struct ballot ballot = count_ballot(transfers);
+    const struct ballot ballot = ballot_count(transfers);
     const bool is_late = transfers->now_ns - disk->round_ns >= STRAGGLERS_NS;
     /* Outdated members can give each other a place, until the majority's notice takes it away. */
     const bool is_suspicious = !disk->is_new &&
                                is_majority(ballot.unaware, ballot.possible.voters) &&
                                transfers->now_ns - disk->round_ns < NOTICE_NS;
-    if (!transfers->is_pending && !is_suspicious && has_quorum(transfers, &ballot) &&
+    if (!transfers->is_pending && !is_suspicious && ballot_has_quorum(transfers, &ballot) &&
         (ballot.awaited == 0 || is_late)) {
         decide_admission(transfers, &ballot);
         if (disk->standing == STANDING_CLAIMING) {
@@ -364,43 +273,6 @@ static uint64_t check(struct henge_transfers *transfers) {
         ask_witnesses(transfers, is_late && disk->standing == STANDING_CLAIMING);
     }
     return is_asking(transfers) ? disk->ask_ns : TIME_NEVER;
-}
-
-/* --- Coverage --- */
-
-static void update_coverage(struct henge_transfers *transfers) {
-    struct own_disk *disk = &transfers->disk;
-    const struct peer_table *peers = &transfers->peers;
-    bool is_mixed = transfers->unlisted.count > 0; /* the others cannot see this store's option */
-    bool is_undeclared = false, is_in_debt = false;
-    for (uint32_t i = 0; i < peers->count; i++) {
-        const struct store_peer *peer = peers->all[i];
-        is_mixed |= peer != transfers->self && peer_lacks_option(peer);
-        is_undeclared |= peer_is_in_a_ring(peer) && peer->disk.is_uncovered && peer->disk.id == 0;
-        is_in_debt |= peer_is_in_a_ring(peer) && peer_is_owed(peer);
-    }
-    const bool was_covered = disk->is_covered;
-    const size_t owners = henge_ring_members_count(transfers->rings[HENGE_RING_CURRENT]);
-    if (is_mixed && disk_is_admitted(transfers)) {
-        disk->is_covered = disk->is_covering = false;
-    } else if ((!disk->is_covered || disk->is_restored) && !disk->is_covering && !is_undeclared) {
-        for (uint32_t i = 0; i < peers->count; i++) {
-            debts_owe_all(transfers, peers->all[i]);
-        }
-        disk->is_covering = transfers->is_sweeping = true;
-    } else if (disk->is_covering && !is_in_debt && owners > transfers->replicas / 2) {
-        disk->is_covered = true;
-        disk->is_covering = disk->is_restored = false;
-        transfers->save_ns = 0;
-    }
-    if (disk->is_covered != was_covered) {
-        transfers->save_ns = transfers->view_number = 0;
-        log_write(
-            transfers->env->log, HENGE_LOG_INFO, "%s: %s", transfers->self->name,
-            disk->is_covered
-                ? "its data has been handed off, so the rules for quorum writes now apply to it"
-                : "the rules for quorum writes are suspended, because a member runs without them or lacks space for its marker");
-    }
 }
 
 /* A member that is alone and joining is in its own ring only for lack of another. */
@@ -429,7 +301,7 @@ uint64_t admission_step(struct henge_transfers *transfers) {
         withdraw(transfers);
         return transfers->now_ns + ASK_NS;
     }
-    update_coverage(transfers);
+    coverage_step(transfers);
     note_ownership(transfers);
     return is_asking(transfers) ? check(transfers) : TIME_NEVER;
 }

@@ -12,8 +12,8 @@
  *
  * The rules apply to *covered* disks only, which hold no acknowledged write that a majority of the
  * owners has not had. A disk is uncovered if it had data before the option, or has met a store
- * without it, until it has handed off everything once more. A *restored* disk is covered, but is not
- * retired until it has done the same. */
+ * without it, until it has handed off everything once more. A *restored* disk is covered, but is
+ * not retired until it has done the same. */
 #ifndef SERVICES_TRANSFERS_DISK_H
 #define SERVICES_TRANSFERS_DISK_H
 

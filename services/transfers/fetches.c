@@ -280,8 +280,9 @@ bool fetch_arrived(struct henge_transfers *transfers, struct fetch *fetch) {
         retry_soon(transfers);
     }
     save_soon(transfers);
-    if (transfers->disk.id != 0 && !plan->is_handoff && has_next_ranges(transfers)) {
-        transfers->save_ns = 0; /* a restart can keep them complete from now on */
+    if (transfers->disk.id != 0 && !plan->is_handoff &&
+        ranges_overlap(&transfers->owns[HENGE_RING_CURRENT], plan->range)) {
+        transfers->save_ns = 0; /* a restart keeps the range complete from now on */
     }
     fetch->id = 0;
     return true;

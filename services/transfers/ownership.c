@@ -16,6 +16,7 @@ struct change {
     struct ranges drained;   /* a draining member has stopped owning them */
     struct ranges lost;      /* no longer owned by this member */
     struct ranges regrouped; /* owned by this member, and have other next owners */
+    struct ranges joined;    /* a joining member has become one of their current owners */
 };
 
 /* Calls peer_table_get, or marks the peers as members of the ring. */
@@ -45,8 +46,6 @@ static bool note_move(struct henge_transfers *transfers, struct change *change,
                       struct range range) {
     struct memory *memory = &transfers->memory;
     bool has_memory = ranges_add(&change->moved, memory, range);
-    /* A write needs a quorum of each ring, so it can miss a pending owner and a leaving one. That
-     * is harmless only if the two never share a ring, which another change can bring about. */
     if (which == HENGE_RING_NEXT && transfers->disk.id != 0) {
         has_memory &= ranges_add_part(&change->regrouped, memory, range, &transfers->owned);
     }
@@ -75,6 +74,10 @@ static bool note_move(struct henge_transfers *transfers, struct change *change,
             peer_in(transfers, change->rings->ring[which], move->new_slots[i]);
         peer->digest_change[which] += digest_of(range);
         has_memory &= which == HENGE_RING_NEXT || witness_move(transfers, peer, range, false);
+        if (which == HENGE_RING_CURRENT && transfers->disk.id != 0 &&
+            !peer->is_in_ring[HENGE_RING_CURRENT] && peer->is_in_ring[HENGE_RING_NEXT]) {
+            has_memory &= ranges_add(&change->joined, memory, range);
+        }
         if (peer == transfers->self) {
             has_memory &= ranges_add(&change->owns[which], memory, range);
         }
@@ -136,6 +139,20 @@ static bool keep_owned(struct henge_transfers *transfers, const struct ranges *o
     return has_memory;
 }
 
+/* A write needs a quorum of each ring, so it can miss a pending owner and a leaving one. That is
+ * harmless only if the two never share a ring, which another change can bring about. The pending
+ * owner then starts again. If it has already joined, it may have seen a ring without the leaving
+ * one, so that one does. */
+static bool drop_regrouped(struct henge_transfers *transfers, struct change *change) {
+    struct memory *memory = &transfers->memory;
+    return ranges_subtract(&change->regrouped, memory, &transfers->owns[HENGE_RING_CURRENT]) &&
+           ranges_subtract(&change->joined, memory, &transfers->owns[HENGE_RING_NEXT]) &&
+           ranges_intersect(&change->joined, memory, &change->owns[HENGE_RING_NEXT]) &&
+           ranges_unite(&change->regrouped, memory, &change->joined) &&
+           ranges_unite(&transfers->outdated, memory, &change->regrouped) &&
+           ranges_subtract(&transfers->had, memory, &change->regrouped);
+}
+
 static bool prepare(struct henge_transfers *transfers, struct change *change, bool *has_moved_out) {
     struct memory *memory = &transfers->memory;
     const struct henge_ring *const *rings = change->rings->ring;
@@ -160,9 +177,7 @@ static bool prepare(struct henge_transfers *transfers, struct change *change, bo
            (MUTANT(DELETES_WITHOUT_EVIDENCE) ||
             for_each_piece(transfers, &change->lost, owe_all_owners, rings)) &&
            (change->lost.count == 0 || keep_owned(transfers, &change->owned)) &&
-           ranges_subtract(&change->regrouped, memory, &transfers->owns[HENGE_RING_CURRENT]) &&
-           ranges_unite(&transfers->outdated, memory, &change->regrouped) &&
-           ranges_subtract(&transfers->had, memory, &change->regrouped) &&
+           drop_regrouped(transfers, change) &&
            (transfers->disk.standing == STANDING_CHECKING || /* see admit in admission.c */
             ranges_subtract(&transfers->disk.claim, memory, &change->lost)) &&
            ranges_unite(&transfers->stored, memory, &change->owned);
@@ -227,8 +242,8 @@ bool ownership_change(struct henge_transfers *transfers, const struct store_ring
     if (has_memory) {
         commit(transfers, &change, has_moved);
     }
-    struct ranges *sets[] = {&change.owns[0], &change.owns[1], &change.owned,    &change.moved,
-                             &change.lost,    &change.drained, &change.regrouped};
+    struct ranges *sets[] = {&change.owns[0], &change.owns[1], &change.owned,     &change.moved,
+                             &change.lost,    &change.drained, &change.regrouped, &change.joined};
     for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++) {
         ranges_clear(sets[i], &transfers->memory);
     }

@@ -3,25 +3,12 @@
  *
  *     a JOINING member   becomes ACTIVE when all joining members have their ranges
  *     a DRAINING member  may leave when all next owners have their ranges and it owes them nothing
- *     an ACTIVE member   deletes what it does not own when that has been true for keep_ms
- *
- * To limit gossip, marker updates are paced at 100 per second, so even an empty drain takes about
- * 10 s among 1,000 members. */
-#include "base/min_max.h"
+ *     an ACTIVE member   deletes what it does not own when that has been true for keep_ms */
 #include "services/transfers/transfers_internal.h"
 
 /* An event can come before the view that shows the change. */
 #define RECHECK_SOON_NS (20 * NS_PER_MS)
 #define RECHECK_NS (1 * NS_PER_S)
-/* Members stagger their marker changes, at a hundred per second across the cluster. */
-#define ANNOUNCE_NS (10 * NS_PER_MS)
-/* The pause before an announcement that only shows more progress, and the steps that it shows. */
-#define PROGRESS_PAUSE_NS (2 * NS_PER_S)
-enum { PROGRESS_STEP_PERCENT = 10 };
-/* The pause before a store says that it is tidy, in case another fetch follows. */
-#define TIDY_PAUSE_NS (1 * NS_PER_S)
-/* Time for a drained member's last marker to spread before it leaves. */
-#define CLEAR_SPREADS_NS (250 * NS_PER_MS)
 /* Time for the application to carry out a DELETE before the state file forgets the range. */
 #define DELETING_NS (10 * NS_PER_S)
 
@@ -177,183 +164,6 @@ static void give_output(struct henge_transfers *transfers, uint32_t rings_releas
 
 /* --- Progress --- */
 
-struct outlook {
-    bool is_waiting; /* for any member: see is_waited_for */
-    bool is_moving;  /* the same, but not merely for a member's unlisted markers */
-    bool is_in_debt; /* to a member of the next ring that can send receipts */
-    bool is_steady;  /* the current and the next ring place every range alike */
-    bool has_next;   /* the next ring has an owner */
-};
-
-static struct outlook outlook_of(const struct henge_transfers *transfers) {
-    struct outlook outlook = {.is_steady = true};
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        const struct store_peer *peer = transfers->peers.all[i];
-        const bool is_waiting = is_waited_for(transfers, peer);
-        const bool was_complete =
-            peer->is_up && peer->marker.digest == peer_digest(peer) && !peer_is_owed(peer);
-        outlook.is_waiting |= is_waiting;
-        outlook.is_moving |= is_waiting && !(peer->lacks_markers && was_complete);
-        outlook.is_in_debt |=
-            peer->is_in_ring[HENGE_RING_NEXT] && peer_is_owed(peer) && !peer->is_legacy;
-        outlook.is_steady &= peer_is_steady(peer);
-        outlook.has_next |= peer->is_in_ring[HENGE_RING_NEXT];
-    }
-    return outlook;
-}
-
-static enum henge_status announce(struct henge_transfers *transfers, const struct marker *marker,
-                                  uint64_t arrived) {
-    char text[STORE_MARKER_BYTES];
-    struct store_call call = {
-        .operation = STORE_ANNOUNCE, .tally = transfers->tally, .marker = text, .arrived = arrived};
-    marker_write(marker, text);
-    const enum henge_status status = store_call(transfers, &call);
-    if (status == HENGE_OK) {
-        if (marker->is_clear && !transfers->self->marker.is_clear) {
-            transfers->clear_ns = transfers->now_ns;
-            transfers->is_clear_known = false;
-            transfers->missing_ns = transfers->now_ns + CLEAR_SPREADS_NS;
-        }
-        transfers->self->marker = *marker;
-        transfers->arrived = arrived;
-        transfers->announced_ns = transfers->now_ns;
-    }
-    return status;
-}
-
-/* Returns how long this member delays its announcement after a change. A joining member does
- * not. */
-static uint64_t stagger_ns(const struct henge_transfers *transfers) {
-    const size_t members = henge_ring_members_count(transfers->rings[HENGE_RING_NEXT]);
-    return members == 0 || transfers->self->state == HENGE_RING_JOINING
-               ? 0
-               : transfers->self->id % members * ANNOUNCE_NS;
-}
-
-/* Updates the fields of has_quorum_writes. Returns whether they have changed. */
-static bool mark_disk(const struct henge_transfers *transfers, struct marker *marker) {
-    const struct own_disk *disk = &transfers->disk;
-    const struct marker before = *marker;
-    if (disk->id == 0) {
-        return false;
-    }
-    marker->disk = disk->id;
-    marker->standing = disk->standing;
-    marker->is_covered = disk->is_covered;
-    marker->is_restored = disk->is_restored;
-    marker->checks = disk->checks;
-    /* A new record shows the witnesses that it has seen the ring change. */
-    if (has_next_ranges(transfers) &&
-        transfers->now_ns - transfers->changed_ns >= stagger_ns(transfers)) {
-        marker->moves = disk->moves % MARKER_MOVES;
-    }
-    marker->is_tidy = transfers->tidy_ns != TIME_NEVER &&
-                      (before.is_tidy || transfers->now_ns - transfers->tidy_ns >=
-                                             TIDY_PAUSE_NS + stagger_ns(transfers));
-    return marker->disk != before.disk || marker->standing != before.standing ||
-           marker->is_covered != before.is_covered || marker->checks != before.checks ||
-           marker->is_restored != before.is_restored || marker->moves != before.moves ||
-           marker->is_tidy != before.is_tidy;
-}
-
-enum henge_status progress_begin(struct henge_transfers *transfers) {
-    const struct store_link *link = transfers->link;
-    struct marker marker = {.role_id = link->role_id,
-                            .name_id = link->name_id,
-                            .instance = link->instance,
-                            .replicas = (uint8_t)transfers->replicas};
-    (void)mark_disk(transfers, &marker);
-    return announce(transfers, &marker, 0);
-}
-
-/* Returns what to announce instead of `announced`, given the value that stands for the next ring. A
- * ring can change back, so a claim that has become false is withdrawn immediately. */
-static uint64_t choose(const struct henge_transfers *transfers, uint64_t announced, uint64_t next,
-                       uint64_t changed_ns) {
-    if (!has_next_ranges(transfers)) {
-        return announced == next ? 0 : announced;
-    }
-    const bool is_due = transfers->now_ns - changed_ns >= stagger_ns(transfers);
-    return is_due && transfers->owns[HENGE_RING_NEXT].count > 0 ? next : announced;
-}
-
-/* Updates the marker's percent and blocker. Returns whether that alone is worth an announcement. */
-static bool mark_shortfall(const struct henge_transfers *transfers, struct shortfall shortfall,
-                           struct marker *marker) {
-    const struct marker before = *marker;
-    const size_t members = henge_ring_members_count(transfers->rings[HENGE_RING_NEXT]);
-    marker->percent = (uint8_t)(shortfall.percent - shortfall.percent % PROGRESS_STEP_PERCENT);
-    marker->blocker = shortfall.blocker != NULL ? (uint32_t)shortfall.blocker->id : 0;
-    if ((marker->percent == 100) == (before.percent == 100) && marker->blocker == before.blocker) {
-        return marker->percent != before.percent && transfers->now_ns - transfers->announced_ns >=
-                                                        PROGRESS_PAUSE_NS + members * ANNOUNCE_NS;
-    }
-    /* A ring change affects many members together, so it is staggered if the digest reveals it. */
-    const bool is_hidden =
-        before.percent == 100 && (transfers->had.count == 0 || has_next_ranges(transfers));
-    return is_hidden || transfers->now_ns - transfers->changed_ns >= stagger_ns(transfers);
-}
-
-static bool is_majority_advertised(const struct henge_transfers *transfers) {
-    return sees_majority(transfers) == (transfers->self->marker.missing != MARKER_NO_MAJORITY);
-}
-
-/* Updates the marker's `missing`. Returns whether that alone is worth an announcement. */
-static bool mark_majority(const struct henge_transfers *transfers, struct marker *marker) {
-    const uint32_t missing = min_of(transfers->holders_missing, MARKER_NO_MAJORITY - 1U);
-    marker->missing = sees_majority(transfers) ? (uint8_t)missing : MARKER_NO_MAJORITY;
-    /* The removal of a holder affects many members together. */
-    return !is_majority_advertised(transfers) ||
-           (marker->missing != transfers->self->marker.missing &&
-            transfers->now_ns - transfers->changed_ns >= stagger_ns(transfers));
-}
-
-/* Advertises this store's progress. Returns whether the next view will show a change. */
-static bool advertise_progress(struct henge_transfers *transfers, struct outlook *outlook) {
-    struct store_peer *self = transfers->self;
-    struct marker marker = self->marker;
-    uint64_t arrived = transfers->arrived;
-    marker.digest =
-        (uint32_t)choose(transfers, marker.digest, peer_digest(self), transfers->changed_ns);
-    if (!transfers->omits_arrived || transfers->has_legacy) {
-        arrived =
-            choose(transfers, arrived, henge_ring_fingerprint(transfers->rings[HENGE_RING_NEXT]),
-                   transfers->fingerprint_ns);
-    }
-    self->is_behind = marker.digest != peer_digest(self);
-    *outlook = outlook_of(transfers);
-    const bool has_handed_off = self->state != HENGE_RING_JOINING && outlook->has_next &&
-                                !outlook->is_in_debt &&
-                                (marker.is_clear || (!outlook->is_waiting && transfers->may_fetch));
-    marker.is_clear =
-        !self->is_in_ring[HENGE_RING_NEXT] && (has_handed_off || transfers->stored.count == 0);
-    marker.is_clear |= disk_is_withdrawing(transfers);
-    const struct shortfall shortfall = shortfall_of(transfers);
-    report_shortfall(transfers, shortfall);
-    bool has_advertised = false;
-    const bool has_new_majority = mark_majority(transfers, &marker);
-    const bool has_new_disk = mark_disk(transfers, &marker);
-    if (mark_shortfall(transfers, shortfall, &marker) || has_new_majority || has_new_disk ||
-        marker.digest != self->marker.digest || marker.is_clear != self->marker.is_clear ||
-        arrived != transfers->arrived) {
-        has_advertised = announce(transfers, &marker, arrived) == HENGE_OK;
-    }
-    struct store_call call = {.operation = STORE_AWAIT_DATA,
-                              .awaits_data = self->state == HENGE_RING_JOINING &&
-                                             (outlook->is_waiting || disk_is_in_doubt(transfers) ||
-                                              (transfers->awaits_data && transfers->is_pending))};
-    /* A node that loses its place starts to wait by itself, even if there is nothing to fetch. */
-    const bool is_new = call.awaits_data != transfers->awaits_data;
-    const bool is_ready =
-        self->state == HENGE_RING_JOINING && !call.awaits_data && !transfers->is_pending;
-    if ((is_new || is_ready) && store_call(transfers, &call) == HENGE_OK) {
-        transfers->awaits_data = call.awaits_data;
-        has_advertised |= is_new;
-    }
-    return has_advertised;
-}
-
 /* Once all owners have been complete for keep_ms, the former owners that are up have handed off. */
 static void forget_former_owners(struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
@@ -409,8 +219,8 @@ static void decide(struct henge_transfers *transfers, const struct outlook *outl
 static uint64_t next_time(const struct henge_transfers *transfers, bool is_soon) {
     const uint64_t now_ns = transfers->now_ns;
     const uint64_t times[] = {transfers->changed_ns + transfers->settle_ns,
-                              transfers->changed_ns + stagger_ns(transfers),
-                              transfers->fingerprint_ns + stagger_ns(transfers),
+                              transfers->changed_ns + own_marker_delay_ns(transfers),
+                              transfers->fingerprint_ns + own_marker_delay_ns(transfers),
                               transfers->clear_ns + CLEAR_SPREADS_NS,
                               transfers->retry_ns,
                               transfers->settled_ns == TIME_NEVER
@@ -468,7 +278,7 @@ static uint64_t step(struct henge_transfers *transfers, bool is_soon) {
     transfers->may_have_work = true;
     complete_publish(transfers);
     const uint64_t exchange_ns = exchange_step(transfers);
-    is_soon |= advertise_progress(transfers, &outlook);
+    is_soon |= own_marker_step(transfers, &outlook);
     decide(transfers, &outlook);
     report_step(transfers);
     is_soon |= transfers->may_fetch && !transfers->is_planned && transfers->can_open;
@@ -485,7 +295,7 @@ enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64
     transfers->now_ns = now_ns > transfers->now_ns ? now_ns : transfers->now_ns;
     roster_publish_majority(transfers);
     if (!had_events && now_ns < transfers->idle_until_ns && progress_is_up_to_date(transfers) &&
-        is_majority_advertised(transfers)) {
+        own_marker_shows_majority(transfers)) {
         *next_ns_out = transfers->idle_until_ns;
         return HENGE_OK;
     }

@@ -9,6 +9,8 @@
 
 #define REPEAT_NS (60 * NS_PER_S)
 #define GRACE_NS (10 * NS_PER_S)
+/* Any maintenance pauses the collection of tombstones, and that matters only if it goes on. */
+#define UNSETTLED_NS (3600 * NS_PER_S)
 
 enum { NAMED_MAX = 4, NAMES_BYTES = (NAMED_MAX + 1) * (HENGE_NAME_BYTES + 16) };
 
@@ -117,6 +119,25 @@ static void report_surplus(struct henge_transfers *transfers) {
         log_write(log, HENGE_LOG_WARN,
                   "%s: DELETE is held back until these members have fetched their data: %s",
                   transfers->self->name, names);
+    }
+}
+
+/* Every member is untidy while a former one still counts, so that one is the cause. */
+static bool unsettles(const struct henge_transfers *transfers, const struct store_peer *peer) {
+    return settled_waits_for(transfers, peer) && !peer->is_up;
+}
+
+static void report_unsettled(struct henge_transfers *transfers) {
+    char names[NAMES_BYTES];
+    const bool is_paused = transfers->disk.id != 0 && transfers->situation == 0;
+    if (is_due(transfers, is_paused, UNSETTLED_NS, &transfers->unsettled_ns) &&
+        (write_names(transfers, unsettles, names) > 0 ||
+         write_names(transfers, settled_waits_for, names) > 0)) {
+        log_write(transfers->env->log, HENGE_LOG_WARN,
+                  "%s: no tombstones can be dropped, because these members are moving data or may "
+                  "bring back old keys: %s. Restart or evict those that are down",
+                  transfers->self->name, names);
+        transfers->unsettled_ns = transfers->now_ns + UNSETTLED_NS;
     }
 }
 
@@ -288,4 +309,5 @@ void report_step(struct henge_transfers *transfers) {
     report_state(transfers);
     report_fills(transfers);
     report_surplus(transfers);
+    report_unsettled(transfers);
 }

@@ -42,6 +42,11 @@ static bool is_in_order(const struct store_peer *peer) {
     return peer_is_steady(peer) && peer->marker.is_tidy && peer->marker.digest == peer_digest(peer);
 }
 
+bool settled_waits_for(const struct henge_transfers *transfers, const struct store_peer *peer) {
+    (void)transfers;
+    return is_outstanding(peer) || !is_in_order(peer);
+}
+
 /* Returns a value that changes with the rings and with the owners that are up, or 0 if nothing is
  * settled. */
 static uint64_t situation_of(const struct henge_transfers *transfers) {

@@ -167,7 +167,7 @@ static enum henge_status open(struct henge_transfers *transfers,
     if (status == HENGE_OK) {
         status = state_create(transfers, *options);
     }
-    return status == HENGE_OK ? progress_begin(transfers) : status;
+    return status == HENGE_OK ? own_marker_begin(transfers) : status;
 }
 
 enum henge_status henge_transfers_create(struct henge_node *node,

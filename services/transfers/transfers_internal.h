@@ -17,24 +17,28 @@
  *
  * Each file calls only those listed before it:
  *
- *     owners.c       looks up the owners of ranges
- *     debts.c        what each owner has yet to fetch from this member
- *     outgoing.c     builds datagrams
- *     witness.c      what has become of the other members' disks
- *     ownership.c    ring changes: owned ranges, debts and holders
- *     roster.c       membership changes: who is up, restarted or evicted
- *     inquiries.c    finds the sources of missing ranges
- *     fetches.c      FETCH and CANCELLED events, and arrivals
- *     admission.c    whether this member's disk may be used, and is still complete
- *     retirement.c   when a removed member stops being a holder
- *     settled.c      where no old data can come back
- *     exchange.c     messages to and from other stores
- *     complete.c     publishes the complete ranges to other threads
- *     state_file.c   what survives a restart
- *     shortfall.c    how much of the current ranges is complete
- *     report.c       reports what blocks progress
- *     progress.c     henge_transfers_poll: markers, joins, drains and deletes
- *     transfers.c    the other public functions
+ *     owners.c         looks up the owners of ranges
+ *     debts.c          what each owner has yet to fetch from this member
+ *     outgoing.c       builds datagrams
+ *     witness.c        what has become of the other members' disks
+ *     ownership.c      ring changes: owned ranges, debts and holders
+ *     roster.c         membership changes: who is up, restarted or evicted
+ *     inquiries.c      finds the sources of missing ranges
+ *     fetches.c        FETCH and CANCELLED events, and arrivals
+ *     ballot.c         counts what the witnesses say about this member's disk
+ *     coverage.c       whether the rules for quorum writes apply to that disk
+ *     admission.c      whether this member's disk may be used, and is still complete
+ *     retirement.c     when a removed member stops being a holder
+ *     settled.c        where no old data can come back
+ *     exchange.c       messages to and from other stores
+ *     complete.c       publishes the complete ranges to other threads
+ *     state_format.c   encodes and decodes what survives a restart
+ *     state_file.c     saves that, and resumes from it
+ *     shortfall.c      how much of the current ranges is complete
+ *     report.c         reports what blocks progress
+ *     own_marker.c     advertises that progress in the marker
+ *     progress.c       henge_transfers_poll: input, output, drains and deletes
+ *     transfers.c      the other public functions
  *
  * Functions that return bool return false when out of memory, unless they say otherwise. */
 #ifndef SERVICES_TRANSFERS_TRANSFERS_INTERNAL_H
@@ -49,6 +53,8 @@
 
 /* How long the leave of a refused member gets, before the application is told to exit. */
 enum { WITHDRAWAL_MS = 1000 };
+/* Time for a drained member's last marker to spread before it leaves. */
+#define CLEAR_SPREADS_NS (250 * NS_PER_MS)
 enum { CANDIDATES_MAX = 16, INQUIRIES_MAX = 64 };
 
 /* A member that is asked about a range, and its answer. */
@@ -199,8 +205,8 @@ struct henge_transfers {
     uint32_t rings_taken, rings_saved;
 
     /* report.c */
-    uint64_t state_ns, blocked_ns, surplus_ns, minority_ns,
-        checking_ns;      /* when each is logged next */
+    uint64_t state_ns, blocked_ns, surplus_ns, minority_ns, checking_ns,
+        unsettled_ns;     /* when each is logged next */
     uint64_t unserved_ns; /* since when handoffs of incomplete ranges have been due; 0: none is */
     bool serves_all;      /* an owner has fetched a range that this member does not own */
     char stalled_owners[HENGE_NAME_BYTES + 24]; /* as reported to the node */
@@ -209,7 +215,7 @@ struct henge_transfers {
     uint64_t reported_holders; /* a hash of the names in holders_missing; 0: it does not hold */
     bool has_reported_refusal, has_reported_discard;
 
-    /* progress.c */
+    /* own_marker.c and progress.c */
     bool is_open;           /* henge_transfers_create has succeeded */
     uint64_t polled_clock;  /* inquiries of later rounds have not been sent */
     uint64_t idle_until_ns; /* a poll before then has nothing to do, unless there is input */
@@ -326,6 +332,9 @@ void fetch_describe(struct henge_transfers *transfers, struct fetch *fetch,
                     struct henge_transfer_event *event);
 bool fetch_arrived(struct henge_transfers *transfers, struct fetch *fetch);
 
+/* coverage.c */
+void coverage_step(struct henge_transfers *transfers);
+
 /* admission.c */
 /* Turns the complete ranges into a claim, and begins a check. The caller then clears them. */
 void admission_doubt(struct henge_transfers *transfers);
@@ -348,6 +357,8 @@ void retirement_step(struct henge_transfers *transfers);
 
 /* settled.c */
 bool settled_is_tidy(const struct henge_transfers *transfers);
+/* Returns whether the peer keeps every range from being settled. */
+bool settled_waits_for(const struct henge_transfers *transfers, const struct store_peer *peer);
 void settled_withdraw(struct henge_transfers *transfers);
 void settled_step(struct henge_transfers *transfers);
 
@@ -382,8 +393,23 @@ void report_shortfall(struct henge_transfers *transfers, struct shortfall shortf
 void report_refusal(const struct henge_transfers *transfers);
 void report_step(struct henge_transfers *transfers);
 
+/* own_marker.c */
+struct outlook {
+    bool is_waiting; /* for any member: see is_waited_for */
+    bool is_moving;  /* the same, but not merely for a member's unlisted markers */
+    bool is_in_debt; /* to a member of the next ring that can send receipts */
+    bool is_steady;  /* the current and the next ring place every range alike */
+    bool has_next;   /* the next ring has an owner */
+};
+
+enum henge_status own_marker_begin(struct henge_transfers *transfers);
+/* Advertises this store's progress. Returns whether the next view will show a change. */
+bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook);
+/* Returns how long this member waits after a ring change. A joining member does not. */
+uint64_t own_marker_delay_ns(const struct henge_transfers *transfers);
+bool own_marker_shows_majority(const struct henge_transfers *transfers);
+
 /* progress.c */
-enum henge_status progress_begin(struct henge_transfers *transfers);
 /* Returns whether the last poll has seen every ring and every death. If it has not, the member may
  * already have accepted a write in a range that the poll considered safe to delete. */
 bool progress_is_up_to_date(struct henge_transfers *transfers);

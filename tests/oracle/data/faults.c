@@ -199,16 +199,9 @@ void faults_set_weight(struct member *member, uint32_t weight, bool is_configure
     require(henge_node_set_weight(member->node, weight), "henge_node_set_weight");
 }
 
-/* A weight or health changes the current ring immediately, with no pending phase. On the minority
- * side of a partition that has not been noticed, that creates a second quorum for some keys. */
-static bool may_move_keys_now(const struct member *member) {
-    return !world_keeps_quorums() ||
-           (faults_may_change_ring(member) && world.network_heals_ms == NEVER);
-}
-
 static void change_weight(struct member *member) {
     const uint32_t weight = roll(WEIGHT_MAX + 1);
-    if (may_move_keys_now(member)) {
+    if (faults_may_change_ring(member)) {
         faults_set_weight(member, weight, roll(2) == 0);
     }
 }
@@ -220,7 +213,7 @@ static void set_health(struct member *member, enum henge_health health) {
 }
 
 static void change_health(struct member *member) {
-    if (may_move_keys_now(member)) {
+    if (faults_may_change_ring(member)) {
         set_health(member, roll(2) == 0 ? HENGE_FAILING : (enum henge_health)roll(3));
     }
 }

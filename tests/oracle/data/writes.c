@@ -32,6 +32,19 @@ bool writes_is_acknowledged(const struct owners *owners, member_set accepted) {
            set_count(accepted & owners->next) >= writes_quorum();
 }
 
+/* Rule 1 of docs/transfers.md: in the current ring, an owner counts only where it is complete. */
+bool writes_is_acknowledged_for(uint32_t key, const struct owners *owners, member_set accepted) {
+    const uint64_t hash = world.keys[key].hash;
+    struct owners counted = *owners;
+    for (uint32_t i = 0; i < world.stores_used && world_keeps_quorums(); i++) {
+        if (set_has(accepted, i) &&
+            !henge_transfers_has(world.members[i].transfers, hash - 1, hash)) {
+            counted.current &= ~set_of(i);
+        }
+    }
+    return writes_is_acknowledged(&counted, accepted);
+}
+
 static member_set lose_one(member_set targets) {
     if (!world_keeps_quorums() || targets == 0 || draw_chance(DICE_WRITES, 50)) {
         return targets;
@@ -66,7 +79,7 @@ static void coordinate(const struct member *coordinator, uint32_t key) {
         }
     }
     const bool is_done = set_has(accepted, coordinator->index) &&
-                         (is_lone || writes_is_acknowledged(&owners, accepted));
+                         (is_lone || writes_is_acknowledged_for(key, &owners, accepted));
     world.keys[key].lone |= is_lone ? write : 0;
     if (is_done) {
         world.keys[key].acknowledged |= write;

@@ -130,8 +130,9 @@ Test(health, a_drained_member_that_returns_is_reported_until_it_is_activated) {
 
 Test(marker, released_and_longest_markers_are_read) {
     const struct marker longest = {
-        UINT32_MAX, UINT32_MAX,         UINT32_MAX, UINT32_MAX,       true, 8,    100,
-        UINT32_MAX, MARKER_NO_MAJORITY, UINT64_MAX, STANDING_TRUSTED, true, true, UINT8_MAX};
+        UINT32_MAX,       UINT32_MAX,         UINT32_MAX, UINT32_MAX,       true, 8,    100,
+        UINT32_MAX,       MARKER_NO_MAJORITY, UINT64_MAX, STANDING_TRUSTED, true, true, true,
+        MARKER_MOVES - 1, UINT8_MAX};
     struct marker read;
     char text[STORE_MARKER_BYTES];
     cr_assert(marker_read("0 0 1 0000abcd 0", &read));
@@ -144,5 +145,6 @@ Test(marker, released_and_longest_markers_are_read) {
     cr_expect_eq(read.missing, MARKER_NO_MAJORITY);
     cr_expect(read.disk == UINT64_MAX && read.standing == STANDING_TRUSTED &&
               read.checks == UINT8_MAX);
-    cr_expect(read.is_covered && read.is_tidy);
+    cr_expect(read.is_covered && read.is_restored && read.is_tidy &&
+              read.moves == MARKER_MOVES - 1);
 }

@@ -205,6 +205,42 @@ Test(old_disks, a_forgotten_disk_is_refused) {
     expect_refused(3, "no owner remembers");
 }
 
+Test(old_disks, an_owner_that_has_lost_its_disk_does_not_declare_the_others_forgotten) {
+    set_removal_delay(LONG_DELAY);
+    form(2);
+    stores_stop(0);
+    stores_stop(1);
+    stores_wipe(0);
+    start_empty(0, -1);
+    run(20 * SECOND);
+    expect_admitted_with_data(1);
+}
+
+Test(old_disks, a_forgotten_disk_that_has_never_been_an_owner_needs_no_operator) {
+    form(3);
+    start_empty(4, 0);
+    stores[4][0].is_stuck = true; /* keeps h3 from becoming ACTIVE */
+    start_empty(3, 0);
+    run(20 * SECOND);
+    cr_assert_gt(stores_complete_share(3), 0);
+    stores_stop(3);
+    stores_stop(4);
+    run(30 * SECOND);
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h3"), HENGE_OK);
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h4"), HENGE_OK);
+    for (int i = 0; i < 3; i++) {
+        run(15 * SECOND);
+        stores_stop(i);
+        stores_wipe(i);
+        start_empty(i, (i + 1) % 3);
+    }
+    run(15 * SECOND);
+    start_with_disk(3, 0);
+    run(60 * SECOND);
+    cr_expect_eq(stores[3][0].discards, 1);
+    cr_expect_eq(state_of(3), HENGE_TRANSFERS_COMPLETE);
+}
+
 /* --- Tombstones --- */
 
 Test(old_disks, a_range_is_settled_only_while_its_owners_are_up) {
@@ -233,6 +269,20 @@ Test(old_disks, nothing_is_settled_while_a_former_owner_has_data) {
     run(40 * SECOND);
     cr_assert_eq(state_of(MEMBERS), HENGE_TRANSFERS_COMPLETE);
     cr_expect_eq(settled_share(0), 0);
+    run(60 * SECOND);
+    cr_expect_eq(settled_share(0), 1);
+}
+
+Test(old_disks, nor_if_that_member_has_stopped_polling) {
+    form(3);
+    run(20 * SECOND);
+    cr_assert_eq(settled_share(0), 1);
+    struct henge_transfers *hung = stores[2][0].transfers;
+    stores[2][0].transfers = NULL;
+    cr_assert_eq(henge_node_set_weight(hosts[2].node, 0), HENGE_OK);
+    run(60 * SECOND);
+    cr_expect_eq(settled_share(0), 0);
+    stores[2][0].transfers = hung;
     run(60 * SECOND);
     cr_expect_eq(settled_share(0), 1);
 }

@@ -1,10 +1,8 @@
-/* has_quorum_writes (docs/quorums.md): when a copy stays complete, and when a member stops being a
- * holder. Whole nodes in simulated time. */
+/* has_quorum_writes (docs/quorums.md): when a copy stays complete. Whole nodes in simulated
+ * time. */
 #include "tests/unit/transfers/quorum_stores.h"
 
 TestSuite(quorum_writes, .timeout = STORES_LIMIT_S, .init = init, .fini = stores_end);
-
-/* --- A copy stays complete --- */
 
 static void restart_while_one_is_down(int members) {
     set_removal_delay(LONG_DELAY);
@@ -79,24 +77,109 @@ Test(quorum_writes, a_minority_confirms_nothing) {
     cr_expect_eq(state_of(2), HENGE_TRANSFERS_COMPLETE);
 }
 
-/* Its ranges go and come back while it waits for a majority. */
+/* Its ranges go and come back while too few witnesses are up to confirm its claim. */
 Test(quorum_writes, a_range_that_is_lost_during_the_check_is_not_kept) {
     set_removal_delay(LONG_DELAY);
     form(MEMBERS);
     for (int i = 2; i < MEMBERS; i++) {
         stores_stop(i);
     }
-    restart(1, 0);
+    stores_stop(1);
+    stores_wipe(2);
+    start_empty(2, 0);
+    start_with_disk(1, 0);
     stores[1][0].is_stuck = true;
+    run(60 * SECOND);
+    cr_assert_eq(state_of(1), HENGE_TRANSFERS_INCOMPLETE);
     for (uint32_t weight = 0; weight <= 1; weight++) {
         cr_assert_eq(henge_node_set_weight(hosts[1].node, weight), HENGE_OK);
         run(5 * SECOND);
     }
-    for (int i = 2; i < MEMBERS; i++) {
+    for (int i = 3; i < MEMBERS; i++) {
         start_with_disk(i, 0);
     }
     run(60 * SECOND);
     cr_expect_eq(stores_complete_share(1), 0);
+}
+
+/* It starts in neither of its own rings. */
+Test(quorum_writes, a_draining_member_keeps_its_copy) {
+    set_removal_delay(LONG_DELAY);
+    form(MEMBERS);
+    stores_stop(LAST);
+    cr_assert_eq(henge_node_set_ring_state(hosts[1].node, HENGE_RING_DRAINING), HENGE_OK);
+    cr_assert_eq(henge_node_keep_ring_settings(hosts[1].node), HENGE_OK);
+    run(5 * SECOND);
+    stores_stop(1);
+    start_with_disk(1, -1);
+    run(2 * SECOND);
+    cr_assert_eq(host_join(1, 0, HOSTS_WAIT_MS), HENGE_OK);
+    run(20 * SECOND);
+    cr_expect_eq(state_of(1), HENGE_TRANSFERS_COMPLETE);
+}
+
+Test(quorum_writes, a_joining_member_can_be_the_witness_that_makes_a_majority) {
+    set_removal_delay(LONG_DELAY);
+    form(4);
+    start_empty(4, 0);
+    stores[4][0].is_stuck = true;
+    run(30 * SECOND);
+    stores_stop(2);
+    stores_stop(3);
+    restart(1, 0);
+    run(40 * SECOND);
+    cr_assert(henge_node_has_majority(hosts[1].node));
+    cr_expect_eq(state_of(1), HENGE_TRANSFERS_COMPLETE);
+}
+
+static bool separate_first_three(struct host_datagram *datagram) {
+    return (datagram->from < 3) == (datagram->to < 3);
+}
+
+Test(quorum_writes, members_that_have_left_do_not_serve_as_a_second_cluster) {
+    form(MEMBERS);
+    set_stuck(true);
+    for (int i = 0; i < 3; i++) {
+        cr_assert_eq(henge_node_leave(hosts[i].node, 5 * SECOND), HENGE_OK);
+        stores_stop(i);
+    }
+    hosts_tap = separate_first_three;
+    for (int i = 0; i < 3; i++) {
+        start_with_disk(i, i == 0 ? -1 : 0);
+    }
+    run(30 * SECOND);
+    for (int i = 0; i < 3; i++) {
+        cr_expect_eq(state_of(i), HENGE_TRANSFERS_CHECKING, "h%d", i);
+    }
+    cr_expect(has_cause(0, "holders_missing", "h4"));
+}
+
+/* h3 is partitioned before it can see that the others have noticed the first change. */
+Test(quorum_writes, a_witness_that_was_absent_accepts_what_it_then_sees) {
+    set_removal_delay(LONG_DELAY);
+    form(4);
+    start_empty(4, 0);
+    for (int ms = 0; ms < 30000 && state_of(4) != HENGE_TRANSFERS_COMPLETE; ms += 20) {
+        stores_run(20);
+    }
+    run(SECOND);
+    hosts[3].is_cut_off = true;
+    run(15 * SECOND);
+    drain_and_leave(4);
+    stores_stop(0);
+    start_with_disk(0, 1);
+    hosts[3].is_cut_off = false;
+    run(15 * SECOND);
+    stores_stop(0);
+    for (int i = 1; i < 4; i++) {
+        stores_stop(i);
+    }
+    for (int i = 1; i < 4; i++) {
+        start_with_disk(i, i == 1 ? -1 : 1);
+    }
+    run(20 * SECOND);
+    cr_expect_eq(state_of(1), HENGE_TRANSFERS_COMPLETE);
+    cr_expect_eq(state_of(2), HENGE_TRANSFERS_COMPLETE);
 }
 
 /* The ring ends up with the fingerprint that the member has saved. */
@@ -169,6 +252,20 @@ Test(quorum_writes, so_does_is_restored) {
     expect_nothing_kept(&stores_options.is_restored);
 }
 
+/* It cannot finish its handoff while an owner is down. */
+Test(quorum_writes, a_restored_disk_costs_no_other_member_its_copy) {
+    set_removal_delay(LONG_DELAY);
+    form(MEMBERS);
+    stores_stop(LAST);
+    stores_options.is_restored = true;
+    restart(2, 0);
+    stores_options.is_restored = false;
+    run(30 * SECOND);
+    restart(1, 0);
+    run(20 * SECOND);
+    cr_expect_eq(state_of(1), HENGE_TRANSFERS_COMPLETE);
+}
+
 Test(quorum_writes, a_snapshot_of_an_earlier_run_is_not_complete) {
     form(MEMBERS);
     stores_stop(1);
@@ -181,163 +278,4 @@ Test(quorum_writes, a_snapshot_of_an_earlier_run_is_not_complete) {
     stores[1][0].is_stuck = true;
     run(20 * SECOND);
     cr_expect_eq(stores_complete_share(1), 0);
-}
-
-/* --- A removed member stops being a holder --- */
-
-static void replace_and_cut_power(void) {
-    form(MEMBERS);
-    stores_stop(LAST);
-    start_empty(MEMBERS, 0);
-    run(REMOVAL);
-    cut_power(MEMBERS + 1);
-    run(20 * SECOND);
-}
-
-Test(quorum_writes, a_replaced_member_does_not_block_a_cold_start) {
-    replace_and_cut_power();
-    for (int i = 0; i <= MEMBERS; i++) {
-        cr_expect(i == LAST || state_of(i) == HENGE_TRANSFERS_COMPLETE, "h%d", i);
-    }
-}
-
-Test(quorum_writes, without_the_option_a_cold_start_names_the_replaced_member) {
-    stores_options.has_quorum_writes = false;
-    replace_and_cut_power();
-    cr_expect(has_cause(0, "data_incomplete", "without h4"));
-}
-
-static void replace_five_times(void) {
-    form(MEMBERS);
-    for (int host = LAST; host < LAST + 5; host++) {
-        stores_stop(host);
-        run(30 * SECOND);
-        start_empty(host + 1, 0);
-        run(REMOVAL);
-    }
-    cr_assert(henge_node_has_majority(hosts[0].node));
-}
-
-Test(quorum_writes, replacements_keep_the_majority) {
-    replace_five_times();
-    cr_expect(henge_transfers_sees_majority(stores[0][0].transfers));
-    cr_expect_null(condition_of(hosts[0].node, "holders_missing"));
-}
-
-Test(quorum_writes, without_the_option_a_condition_names_the_replaced_members) {
-    stores_options.has_quorum_writes = false;
-    replace_five_times();
-    cr_expect_not(henge_transfers_sees_majority(stores[0][0].transfers));
-    cr_expect(has_cause(0, "holders_missing", "h4"));
-}
-
-Test(quorum_writes, a_removal_alone_retires_no_disk) {
-    form(MEMBERS);
-    set_stuck(true);
-    stores_stop(LAST);
-    run(REMOVAL);
-    start_with_disk(LAST, 0);
-    stores[LAST][0].is_stuck = true;
-    run(10 * SECOND);
-    cr_expect_eq(state_of(LAST), HENGE_TRANSFERS_INCOMPLETE);
-    cr_expect_eq(stores[LAST][0].discards, 0);
-}
-
-/* Some writes are now on the dead member alone, and the members that need them never knew it. */
-Test(quorum_writes, one_complete_copy_is_no_refill) {
-    form(3);
-    stores_stop(2);
-    stores_stop(1);
-    stores_wipe(1);
-    start_empty(1, 0);
-    run(30 * SECOND);
-    start_empty(3, 0);
-    run(REMOVAL);
-    stores_stop(1);
-    stores_wipe(1);
-    start_empty(1, 0);
-    run(REMOVAL);
-    cr_expect_eq(stores_complete_share(1), 0);
-    expect_admitted_with_data(2);
-}
-
-Test(quorum_writes, five_replicas_are_refilled_from_three) {
-    stores_options.replicas = 5;
-    set_removal_delay(LONG_DELAY);
-    form(MEMBERS);
-    stores_stop(3);
-    stores_stop(LAST);
-    stores_stop(2);
-    start_empty(2, 0);
-    run(60 * SECOND);
-    cr_expect_gt(stores[2][0].fetches, 0);
-    cr_expect_eq(stores_complete_share(2), 0);
-    start_with_disk(3, 0);
-    run(30 * SECOND);
-    cr_expect_eq(state_of(2), HENGE_TRANSFERS_COMPLETE);
-}
-
-Test(quorum_writes, too_few_owners_are_no_refill) {
-    form(3);
-    cr_assert_eq(henge_node_leave(hosts[2].node, 5 * SECOND), HENGE_OK);
-    stores_stop(2);
-    run(30 * SECOND);
-    expect_admitted_with_data(2);
-}
-
-Test(quorum_writes, a_holder_that_awaits_its_retirement_has_no_vote) {
-    form(3);
-    stores_stop(2);
-    run(30 * SECOND);
-    start_empty(3, 0);
-    run(5 * SECOND);
-    stores[3][0].is_stuck = true; /* blocks the retirement */
-    run(REMOVAL);
-    stores_stop(3);
-    restart(1, 0);
-    run(40 * SECOND);
-    cr_expect_eq(state_of(1), HENGE_TRANSFERS_COMPLETE);
-}
-
-/* A write can have reached only h1 and h2, which are a quorum of both rings. */
-Test(quorum_writes, a_pending_owner_is_no_part_of_a_quorum) {
-    set_removal_delay(LONG_DELAY);
-    form(3);
-    start_empty(4, 0);
-    stores[4][0].is_stuck = true; /* keeps h3 from becoming ACTIVE */
-    start_empty(3, 0);
-    run(20 * SECOND);
-    cr_assert_gt(stores_complete_share(3), 0);
-    stores_stop(1);
-    stores_stop(2);
-    start_empty(1, 0);
-    stores[1][0].follows_contract = false;
-    run(60 * SECOND);
-    cr_expect_eq(stores_complete_share(1), 0);
-}
-
-static void evict_before_the_store_exists(void) {
-    set_removal_delay(LONG_DELAY);
-    form(3);
-    for (int i = 0; i < 3; i++) {
-        stores_stop(i);
-    }
-    cr_assert_eq(host_start(0), HENGE_OK);
-    run(5 * SECOND);
-    cr_assert_eq(henge_node_evict(hosts[0].node, "h1"), HENGE_OK);
-    cr_assert_eq(henge_node_evict(hosts[0].node, "h2"), HENGE_OK);
-    run(10 * SECOND);
-    stores_open(0, 0, NULL);
-    start_empty(3, 0);
-    run(30 * SECOND);
-    cr_expect_eq(state_of(0), HENGE_TRANSFERS_COMPLETE);
-}
-
-Test(quorum_writes, an_eviction_reaches_a_store_that_is_created_later) {
-    evict_before_the_store_exists();
-}
-
-Test(quorum_writes, also_without_the_option) {
-    stores_options.has_quorum_writes = false;
-    evict_before_the_store_exists();
 }

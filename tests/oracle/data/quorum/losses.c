@@ -60,7 +60,7 @@ static void declare(struct member *member) {
 }
 
 void losses_opened(const struct member *member) {
-    const bool is_unchecked = member->is_restored || !member->declares_quorum;
+    const bool is_unchecked = member->is_restored || world.parameters.declarers != DECLARERS_ALL;
     for (uint32_t key = 0; key < KEYS && is_unchecked; key++) {
         const struct key *state = &world.keys[key];
         const write_set deleted = member->is_restored ? ~state->acknowledged : state->collected;

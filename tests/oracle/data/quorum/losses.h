@@ -11,8 +11,9 @@ extern const struct fault disk_faults[];
 void losses_begin_round(void);
 /* Runs the evictions that are due. */
 void losses_tick(void);
-/* Call this when a member has created its transfers. A disk that is restored, or that runs without
- * the option, may bring back the deleted records that it has. */
+/* Call this when a member has created its transfers. A restored disk may bring back the deleted
+ * records that it has. Unless all members have the option, so may any disk that has missed
+ * the collection of their tombstones. */
 void losses_opened(const struct member *member);
 /* What the operator does after henge has refused the disk of this member, which has stopped. */
 void losses_refused(struct member *member);

@@ -84,7 +84,7 @@ static void delete_some(const struct member *coordinator, uint32_t key) {
     }
     state->acknowledged &= ~records; /* even a failed delete may take effect */
     state->settled &= ~records;
-    if (writes_is_acknowledged(&owners, accepted)) {
+    if (writes_is_acknowledged_for(key, &owners, accepted)) {
         state->deleted |= records;
         tally("requests", "deletes");
     }

@@ -54,7 +54,7 @@ bool request_write(const struct engine *via, uint32_t key, struct row change, ui
         const struct replica *replica = &replicas.all[i];
         if ((lost >> i & 1) == 0 && rings_of(replica->engine) == rings_of(via)) {
             engine_merge(replica->engine, key, change);
-            current += replica->is_current;
+            current += replica->is_current && engine_has(replica->engine, key);
             next += replica->is_next;
         }
     }

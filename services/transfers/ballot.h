@@ -1,0 +1,41 @@
+/* services/transfers/ballot.h - counts what the witnesses have said in the current check of this
+ * store's disk (disk.h). The *voters* are the members of the current ring. Any set of votes that is
+ * carried includes a witness of every ring under which writes were acknowledged. */
+#ifndef SERVICES_TRANSFERS_BALLOT_H
+#define SERVICES_TRANSFERS_BALLOT_H
+
+#include "membership/rules/majority.h"
+#include "services/transfers/transfers_internal.h"
+
+struct votes {
+    uint32_t voters;
+    uint32_t live; /* members that are up, in either ring */
+};
+
+struct ballot {
+    struct votes possible, answered, vouched;
+    uint32_t missing;   /* holders that the ring has lost without a removal, so it may be wrong */
+    uint32_t awaited;   /* voters that should still answer */
+    uint32_t unaware;   /* voters that do not know the disk */
+    bool is_founding;   /* no voter has a place, so the ring consists of the joining members */
+    bool has_uncovered; /* a voter */
+};
+
+bool ballot_is_voter(const struct henge_transfers *transfers, const struct store_peer *peer);
+/* Returns whether the peer can answer, and has not. */
+bool ballot_awaits(const struct henge_transfers *transfers, const struct store_peer *peer);
+struct ballot ballot_count(const struct henge_transfers *transfers);
+/* Returns whether enough witnesses have answered to decide what becomes of the disk. */
+bool ballot_has_quorum(const struct henge_transfers *transfers, const struct ballot *ballot);
+/* Counts those that vouch for a piece of the claim, and shortens it to where they are the same. */
+struct votes ballot_votes_for(const struct henge_transfers *transfers, const struct ballot *ballot,
+                              struct range *piece);
+bool ballot_is_carried(const struct henge_transfers *transfers, const struct ballot *ballot,
+                       struct votes votes);
+
+/* Returns whether so many members can acknowledge a write. */
+static inline bool can_write(const struct henge_transfers *transfers, uint32_t members) {
+    return is_majority(members, transfers->replicas);
+}
+
+#endif

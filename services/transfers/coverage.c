@@ -1,0 +1,40 @@
+/* services/transfers/coverage.c - decides whether this store's disk is covered (disk.h). It stops
+ * being so when it meets a store without the option. It becomes so, or stops counting as restored,
+ * once it has handed off everything to the owners. */
+#include "base/log.h"
+#include "services/transfers/transfers_internal.h"
+
+void coverage_step(struct henge_transfers *transfers) {
+    struct own_disk *disk = &transfers->disk;
+    const struct peer_table *peers = &transfers->peers;
+    bool is_mixed = transfers->unlisted.count > 0; /* the others cannot see this store's option */
+    bool is_undeclared = false, is_in_debt = false;
+    for (uint32_t i = 0; i < peers->count; i++) {
+        const struct store_peer *peer = peers->all[i];
+        is_mixed |= peer != transfers->self && peer_lacks_option(peer);
+        is_undeclared |= peer_is_in_a_ring(peer) && peer->disk.is_uncovered && peer->disk.id == 0;
+        is_in_debt |= peer_is_in_a_ring(peer) && peer_is_owed(peer);
+    }
+    const bool was_covered = disk->is_covered;
+    const size_t owners = henge_ring_members_count(transfers->rings[HENGE_RING_CURRENT]);
+    if (is_mixed && disk_is_admitted(transfers)) {
+        disk->is_covered = disk->is_covering = false;
+    } else if ((!disk->is_covered || disk->is_restored) && !disk->is_covering && !is_undeclared) {
+        for (uint32_t i = 0; i < peers->count; i++) {
+            debts_owe_all(transfers, peers->all[i]);
+        }
+        disk->is_covering = transfers->is_sweeping = true;
+    } else if (disk->is_covering && !is_in_debt && owners > transfers->replicas / 2) {
+        disk->is_covered = true;
+        disk->is_covering = disk->is_restored = false;
+        transfers->save_ns = 0;
+    }
+    if (disk->is_covered != was_covered) {
+        transfers->save_ns = transfers->view_number = 0;
+        log_write(
+            transfers->env->log, HENGE_LOG_INFO, "%s: %s", transfers->self->name,
+            disk->is_covered
+                ? "its data has been handed off, so the rules for quorum writes now apply to it"
+                : "the rules for quorum writes are suspended, because a member runs without them or lacks space for its marker");
+    }
+}

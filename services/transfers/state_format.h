@@ -1,0 +1,58 @@
+/* services/transfers/state_format.h - encodes and decodes a store's state file. It does no I/O.
+ *
+ * Integers are little-endian. A set is a u32 count followed by that many
+ * pairs of u64, the first and last hash of each range.
+ *
+ *     4    "HSTO"
+ *     u32  format: 1
+ *     u32  replicas
+ *     u64  generation of this member
+ *     u32  size, then the current ring as written by henge_ring_save
+ *     u32  size, then the next ring; 0 if it is the same
+ *     set  ranges that may be stored
+ *     set  ranges whose DELETE may not have been carried out yet
+ *     u32  number of other members, then for each:
+ *          u8 length, name
+ *          u64 generation, u32 instance of its store
+ *          u8   bit 0: evicted; bit 1: has had a store; bit 2: is owed all shared ranges;
+ *               bit 3: has handed off everything
+ *          set  ranges that it may hold
+ *          set  debts to it
+ *     with has_quorum_writes only (disk.h). Earlier releases ignore this part, and drop it:
+ *          u64 disk, u64 generation in which it was last trusted, u8 enum standing
+ *          u8   bit 0: covered; bit 1: new; bit 2: superseded; bit 3: has never been an owner;
+ *               bit 4: restored
+ *          set  ranges that are complete or claimed
+ *          u32  number of other members, then for each:
+ *               u64 name hash, u64 disk, u64 generation, u8 checks, u8 enum disk_fate
+ *               u8  bit 0: uncovered; bit 1: has missed lapses; bit 2: removed; bit 3: restored
+ *               set lapses
+ *     u64  XXH3 (64 bits, seed 0) of all preceding bytes */
+#ifndef SERVICES_TRANSFERS_STATE_FORMAT_H
+#define SERVICES_TRANSFERS_STATE_FORMAT_H
+
+#include "services/transfers/transfers_internal.h"
+
+/* What the file says about the previous run. */
+struct previous_run {
+    bool has_same_replicas;
+    bool is_last;       /* no later run has left the file as it was */
+    bool has_all_rings; /* it saved every ring that it used */
+};
+
+size_t state_format_bytes_max(const struct henge_transfers *transfers,
+                              const struct ranges *complete);
+bool state_format_encode(const struct henge_transfers *transfers, const struct ranges *complete,
+                         struct bytes_writer *writer);
+
+/* Returns false unless the checksum and the format are valid. The reader is for the next two. */
+bool state_format_open(const uint8_t *bytes, size_t size, struct bytes_reader *reader_out);
+/* Restores the store, and sets all of the run but has_all_rings. Fails with HENGE_CORRUPT or
+ * HENGE_NO_MEMORY. */
+enum henge_status state_format_decode(struct henge_transfers *transfers, struct bytes_reader reader,
+                                      bool has_quorum_writes, struct previous_run *run_out);
+/* Reads only the current ring and the number of replicas. */
+enum henge_status state_format_ring(struct memory *memory, struct bytes_reader reader,
+                                    struct henge_ring **ring_out, uint32_t *replicas_out);
+
+#endif
