@@ -1,15 +1,12 @@
 /* ring/cells.c - fills the cells and replica lines that lookups read, and searches their gaps.
  *
- * Cells, and the entries within a cell, are filled from last to first. The owners at a point are
- * derived from those at the next point: the point's own member goes first, and displaces the owner
- * in the same zone, or else the last one.
- *
- *     point            ...  b (zone 2)   a (zone 1)   c (zone 3)   b (zone 2)
- *     its 3 owners            b a c        a c b        c b ...
+ * Cells, and the entries within a cell, are filled from last to first, because the owners at a
+ * point are derived from those at the next point (zoned_owners.h).
  *
  * A cell therefore depends only on its own points and on the owners at the first point after it. If
  * those owners are unchanged, so are all cells before that point. cells_refill relies on this. */
 #include "ring/ring_internal.h"
+#include "ring/zoned_owners.h"
 #include <string.h>
 
 void starts_fill(struct henge_ring *ring) {
@@ -25,64 +22,6 @@ void starts_fill(struct henge_ring *ring) {
     }
 }
 
-/* The working form of the first three owners, with each slot's zone number in the upper 16 bits.
- * With a single zone, owners only have to be distinct members, so the slot itself is used there. */
-struct zoned_owners {
-    uint32_t first, second, third;
-};
-
-static inline uint32_t with_zone(const struct henge_ring *ring, uint32_t slot) {
-    const bool uses_slot = ring->zones_count == 1 || slot == HENGE_NO_SLOT;
-    return slot | (uses_slot ? slot : (uint32_t)ring->zone_of_slot[slot]) << 16;
-}
-
-/* Returns a mask: all ones or zero. */
-static uint32_t have_same_zone(uint32_t one, uint32_t other) {
-    return 0u - (uint32_t)(one >> 16 == other >> 16);
-}
-
-static uint32_t pick(uint32_t mask, uint32_t one, uint32_t other) {
-    return (one & mask) | (other & ~mask);
-}
-
-/* Derives the owners at a point of `own` from those at the next point. With two zones, the third
- * is wrong. Branchless, because the order of zones is random and unpredictable. */
-static inline struct zoned_owners prepend(struct zoned_owners next, uint32_t own) {
-    const uint32_t has_first = have_same_zone(next.first, own);
-    const uint32_t has_either = has_first | have_same_zone(next.second, own);
-    return (struct zoned_owners){.first = own,
-                                 .second = pick(has_first, next.second, next.first),
-                                 .third = pick(has_either, next.third, next.second)};
-}
-
-/* Like prepend, for two zones, where the third owner is the next member of either zone. */
-static struct zoned_owners prepend_of_two_zones(const struct henge_ring *ring, size_t index,
-                                                struct zoned_owners next, uint32_t own) {
-    if (own == next.first) {
-        return next;
-    }
-    if (have_same_zone(own, next.first)) {
-        return (struct zoned_owners){own, next.second, next.first};
-    }
-    if (own == next.second) {
-        return (struct zoned_owners){own, next.first, next.third};
-    }
-    if (have_same_zone(next.third, next.second)) {
-        return (struct zoned_owners){own, next.first, next.second};
-    }
-    /* Only the points can determine which of the two comes first. */
-    return (struct zoned_owners){own, next.first,
-                                 with_zone(ring, ring_exact_owners(ring, index).slots[2])};
-}
-
-/* Derives the owners at the point `index` from those at the next point. */
-static inline struct zoned_owners step_back(const struct henge_ring *ring, size_t index,
-                                            struct zoned_owners next) {
-    const uint32_t own = with_zone(ring, point_slot(ring->points[index]));
-    return ring->zones_count == 2 ? prepend_of_two_zones(ring, index, next, own)
-                                  : prepend(next, own);
-}
-
 /* Not memcpy, whose size check would cost more than the stores. */
 typedef uint16_t sixteen_words __attribute__((vector_size(32), aligned(2), may_alias));
 
@@ -90,19 +29,10 @@ static void fill_sixteen(void *to, uint16_t value) {
     *(sixteen_words *)to = value + (sixteen_words){0};
 }
 
-/* The points of an overfull cell that get no threshold, by their position in the cell. */
-struct gap {
-    size_t first, end;
-};
-
-/* Returns the run of excess points that covers the smallest arc, because keys in it need a search.
- * The first point always has a threshold (see first_entry). */
-static struct gap gap_find(const struct henge_ring *ring, size_t start, size_t count) {
+struct gap gap_find(const uint64_t *points, size_t count, uint64_t cell_end) {
     if (count <= CELL_THRESHOLDS) {
         return (struct gap){count, count};
     }
-    const uint64_t *points = ring->points + start;
-    const uint64_t cell_end = points[0] | ((UINT64_C(1) << ring->shift) - 1);
     const size_t surplus = count - CELL_THRESHOLDS;
     size_t first = 1;
     uint64_t least = UINT64_MAX;
@@ -124,7 +54,8 @@ static struct zoned_owners wide_fill(struct henge_ring *ring, size_t number,
     struct ring_replica_line *line = &ring->replicas[number];
     const size_t start = ring->starts[number];
     const size_t count = ring->starts[number + 1] - start;
-    const struct gap gap = gap_find(ring, start, count);
+    const uint64_t cell_end = ((uint64_t)(number + 1) << ring->shift) - 1;
+    const struct gap gap = gap_find(&ring->points[start], count, cell_end);
     /* The entry after the cell's last point has the owners at the next point. Later entries are
      * never read, but equal rings must be byte-identical. */
     fill_sixteen(cell->thresholds, INT16_MAX);
@@ -207,8 +138,7 @@ static struct zoned_owners narrow_fill(struct henge_ring *ring, size_t number,
 /* Fills one cell and its replica line. On entry `at` has the owners at the first point after the
  * cell, and on return those at the first point in or after it. */
 static void cell_fill(struct henge_ring *ring, size_t number, struct first_owners *at) {
-    const struct zoned_owners after = {with_zone(ring, at->slots[0]), with_zone(ring, at->slots[1]),
-                                       with_zone(ring, at->slots[2])};
+    const struct zoned_owners after = with_zones(ring, *at);
     const struct zoned_owners owners =
         ring_is_narrow(ring) ? narrow_fill(ring, number, after) : wide_fill(ring, number, after);
     at->slots[0] = (uint16_t)owners.first;
@@ -242,8 +172,7 @@ static inline struct first_owners first_entry(const struct henge_ring *ring, siz
 struct first_owners cell_owners_at(const struct henge_ring *ring, size_t index) {
     const size_t next = (ring->points[index] >> ring->shift) + 1;
     const struct first_owners after = first_entry(ring, next < ring_cells_count(ring) ? next : 0);
-    struct zoned_owners at = {with_zone(ring, after.slots[0]), with_zone(ring, after.slots[1]),
-                              with_zone(ring, after.slots[2])};
+    struct zoned_owners at = with_zones(ring, after);
     for (size_t i = ring->starts[next]; i-- > index;) {
         at = prepend(at, with_zone(ring, point_slot(ring->points[i])));
     }

@@ -1,6 +1,7 @@
 /* ring/endpoint_lookup.h - what the ring's kernels read to get from a hash to an endpoint.
  *
- * core/node/views/view_endpoints.h builds it for each view. Any thread may then read it. */
+ * core/node/views/view_endpoints.h builds it for each view. Any thread may then read it.
+ * Only its two atomic fields change afterwards: see core/node/views/view_nearby.h. */
 #ifndef RING_ENDPOINT_LOOKUP_H
 #define RING_ENDPOINT_LOOKUP_H
 
@@ -22,6 +23,7 @@ struct endpoint_entry {
 };
 
 struct endpoint_lookup;
+struct nearby_table;
 
 /* henge_view_locate and henge_view_locate_many. `replicas` is valid and has no flags, and `count`
  * is at most GROUP_HASHES. They are wait-free. `group` is NULL if it would be no faster than
@@ -33,17 +35,33 @@ struct locator {
                   size_t replicas, struct henge_endpoint *endpoints_out);
 };
 
+/* The same for henge_view_locate_all and its batch form, with three replicas and no pending owners.
+ * Both are NULL if the view allows no fast path. */
+struct owners_locator {
+    enum henge_status (*one)(const struct endpoint_lookup *lookup, uint64_t hash,
+                             struct henge_owners *owners_out);
+    void (*group)(const struct endpoint_lookup *lookup, const uint64_t *hashes, size_t count,
+                  struct henge_owners *owners_out);
+};
+
 struct endpoint_lookup {
     struct locator first, nearby; /* without and with HENGE_LOCATE_NEARBY */
     const struct henge_ring *ring;
     const struct endpoint_entry *entries; /* by slot; covers every slot of the ring */
     const _Atomic uint8_t *up_by_slot;
-    uint32_t zone;         /* of the caller */
-    bool has_three_owners; /* the ring's tables list that many for every hash */
+    _Atomic(const struct nearby_table *) nearby_table; /* NULL until it has been built */
+    uint32_t zone;                                     /* of the caller */
+    bool has_three_owners;           /* the ring's tables list that many for every hash */
+    _Atomic bool wants_nearby_table; /* set by the first lookup that could have used it */
     /* The general case, to which the fast paths of kernel_locate.h fall back. */
     enum henge_status (*search)(const struct endpoint_lookup *lookup, uint64_t hash,
                                 size_t replicas, struct henge_endpoint *endpoint_out,
                                 uint32_t zone);
+    struct owners_locator all;
+    uint32_t repeat_flags[3]; /* by rank: HENGE_OWNER_ZONE_REPEAT, or 0 */
+    /* The general case of `all`. */
+    enum henge_status (*search_all)(const struct endpoint_lookup *lookup, uint64_t hash,
+                                    size_t replicas, struct henge_owners *owners_out);
 };
 
 /* Copies field by field, so that the caller's loads can be forwarded from these stores. */

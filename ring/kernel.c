@@ -20,6 +20,8 @@ static inline size_t cell_entry(const struct ring_cell *cell, int16_t key) {
 /* Fastest first. The last one runs everywhere. */
 #ifdef __x86_64__
 static const struct ring_kernel *const kernels[] = {&kernel_avx2, &kernel_sse2, &kernel_plain};
+#elif defined(__aarch64__)
+static const struct ring_kernel *const kernels[] = {&kernel_neon, &kernel_plain};
 #else
 static const struct ring_kernel *const kernels[] = {&kernel_plain};
 #endif

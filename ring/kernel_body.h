@@ -1,8 +1,8 @@
 /* ring/kernel_body.h - the lookup within a cell, written once and compiled for each instruction
  * set.
  *
- * kernel_avx2.c, kernel_sse2.c and kernel.c include this file after defining cell_entry(), KERNEL
- * and KERNEL_NAME. cell_entry() returns twice the number of thresholds below the key.
+ * kernel_avx2.c, kernel_sse2.c, kernel_neon.c and kernel.c include this file after defining KERNEL,
+ * KERNEL_NAME and cell_entry(), which returns twice the number of thresholds below the key.
  *
  * These functions are wait-free, and any thread may call them. The only branch is for equal tokens
  * and the gaps of overfull cells, which affect at most one lookup in fifty and lead to a search of
@@ -16,6 +16,8 @@
 extern const struct ring_kernel kernel_plain;
 #ifdef __x86_64__
 extern const struct ring_kernel kernel_sse2, kernel_avx2;
+#elif defined(__aarch64__)
+extern const struct ring_kernel kernel_neon;
 #endif
 
 /* The prefetch distance, in lookups: enough to cover a last-level cache miss, and small enough for
@@ -121,6 +123,8 @@ __attribute__((always_inline)) static inline void prefetch_replicas(const struct
 }
 
 #include "ring/kernel_locate.h"
+#include "ring/kernel_locate_all.h"
+#include "ring/kernel_nearby.h"
 #include "ring/kernel_primary.h"
 
 const struct ring_kernel KERNEL = {.name = KERNEL_NAME,
@@ -132,6 +136,8 @@ const struct ring_kernel KERNEL = {.name = KERNEL_NAME,
                                    .primary = primary,
                                    .admit = admit,
                                    .first = {locate_first, locate_first_group},
-                                   .nearby = {locate_nearby, locate_nearby_group}};
+                                   .nearby = {locate_nearby, locate_nearby_group},
+                                   .nearby_by_table = {locate_by_table, locate_group_by_table},
+                                   .all = {locate_all, locate_all_group}};
 
 #endif

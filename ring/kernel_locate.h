@@ -155,7 +155,9 @@ locate_group(const struct endpoint_lookup *restrict lookup, const uint64_t *hash
         }
         slots[i] = is_nearby ? nearest_owner(lookup, hashes[i]) : owner(lookup->ring, hashes[i]);
     }
-    const struct endpoint_lookup copy = *lookup; /* stays in registers despite the atomic loads */
+    /* A copy stays in registers despite the atomic loads. */
+    const struct endpoint_lookup copy = {.entries = lookup->entries,
+                                         .up_by_slot = lookup->up_by_slot};
     for (size_t i = 0; i < count; i++) {
         const uint32_t slot = slots[i];
         if (__builtin_expect(is_usable(&copy, slot), 1)) {

@@ -71,6 +71,7 @@ __attribute__((always_inline)) static inline void prefetch_replicas(const struct
 }
 
 #include "ring/kernel_locate.h"
+#include "ring/kernel_locate_all.h"
 #include "ring/kernel_primary.h"
 
 const struct ring_kernel kernel_partitioned = {.name = "partitioned",
@@ -81,4 +82,5 @@ const struct ring_kernel kernel_partitioned = {.name = "partitioned",
                                                .primary = primary,
                                                .admit = admit,
                                                .first = {locate_first, locate_first_group},
-                                               .nearby = {locate_nearby, locate_nearby_group}};
+                                               .nearby = {locate_nearby, locate_nearby_group},
+                                               .all = {locate_all, locate_all_group}};

@@ -137,6 +137,10 @@ struct ring_kernel {
                                uint64_t epoch);
     /* See kernel_locate.h. The ring is not empty, and `nearby` requires has_three_owners. */
     struct locator first, nearby;
+    /* See kernel_nearby.h. Unset in the kernels of narrow and partitioned rings. */
+    struct locator nearby_by_table;
+    /* See kernel_locate_all.h. It requires has_three_owners. */
+    struct owners_locator all;
 };
 
 struct henge_ring {
@@ -289,6 +293,13 @@ bool points_insert(struct henge_ring *ring, const uint64_t *points, size_t count
 static inline void cell_mark(uint64_t *marks, size_t cell) {
     marks[cell / 64] |= UINT64_C(1) << (cell % 64);
 }
+/* The points of an overfull cell that get no threshold, by their position in the cell. */
+struct gap {
+    size_t first, end;
+};
+/* Returns the run of a cell's excess points that covers the smallest arc, because keys in it need a
+ * search. The first point always has a threshold. The run is empty if all points fit. */
+struct gap gap_find(const uint64_t *points, size_t count, uint64_t cell_end);
 /* Indexes the points by cell. cells_fill includes it. */
 void starts_fill(struct henge_ring *ring);
 /* Fills all cells and replica lines of a ring whose points and owners are complete. */
@@ -350,7 +361,7 @@ const struct ring_kernel *ring_kernel_best(void);
 /* For narrow rings. */
 extern const struct ring_kernel kernel_narrow;
 extern const struct ring_kernel kernel_partitioned;
-/* Takes "plain", "sse2" or "avx2". Returns NULL if this processor does not support it. */
+/* Takes "plain", "sse2", "avx2" or "neon". Returns NULL if this processor does not support it. */
 const struct ring_kernel *ring_kernel_of_name(const char *name);
 
 /* --- standalone.c: rings owned by the application --- */

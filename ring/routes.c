@@ -68,35 +68,6 @@ size_t henge_ring_walk(const struct henge_ring *ring, uint64_t hash, size_t coun
     return owners_of(ring, hash, count < UINT32_MAX ? (uint32_t)count : UINT32_MAX, slots_out);
 }
 
-/* Picks among the owners that are up and have none of the `excluded` flags. */
-static uint32_t pick_among(const struct henge_route *route, unsigned excluded,
-                           const uint32_t *load_by_slot, uint32_t load_max) {
-    uint32_t idlest = HENGE_NO_SLOT;
-    for (uint32_t i = 0; i < route->owners_count; i++) {
-        const uint32_t slot = route->owners[i].slot;
-        if ((route->owners[i].flags & (HENGE_OWNER_UP | excluded)) != HENGE_OWNER_UP) {
-            continue;
-        }
-        if (load_by_slot[slot] < load_max) {
-            return slot;
-        }
-        if (idlest == HENGE_NO_SLOT || load_by_slot[slot] < load_by_slot[idlest]) {
-            idlest = slot;
-        }
-    }
-    return idlest;
-}
-
-uint32_t henge_ring_pick(const struct henge_ring *ring, uint64_t hash, size_t count,
-                         const uint32_t *load_by_slot, uint32_t load_max) {
-    struct henge_route route;
-    if (henge_ring_owners(ring, hash, count, &route) != HENGE_OK) {
-        return HENGE_NO_SLOT;
-    }
-    const uint32_t slot = pick_among(&route, HENGE_OWNER_UNREACHABLE, load_by_slot, load_max);
-    return slot != HENGE_NO_SLOT ? slot : pick_among(&route, 0, load_by_slot, load_max);
-}
-
 bool henge_route_has(const struct henge_route *route, uint32_t slot) {
     bool has = false;
     for (uint32_t i = 0; i < route->owners_count; i++) {

@@ -29,6 +29,7 @@ enum {
     SNAPSHOT_MEMBER_BYTES = MESSAGE_BYTES_MAX + 2, /* one message per member */
     SNAPSHOT_TOMBSTONE_BYTES = 64,
     POINT_SCRATCH_BYTES = 32, /* to sort, change, or choose tokens */
+    NEARBY_POINT_BYTES = 8,   /* in the table for nearby lookups */
     SLOT_BYTES = 96,          /* name, hash and zone in a ring, and half of a view's endpoint */
     SLOT_SCRATCH_BYTES = 256, /* to gather members and assign their slots */
     RECORD_GROWTH = 8,    /* per byte of a topology record: two copies, its lists and their index */
@@ -98,8 +99,10 @@ static uint64_t rings_bytes(const struct henge_config *config) {
     const uint64_t own_points =
         config->ring_token_choices > 1 ? (uint64_t)config->vnodes * RECORD_WEIGHT_MAX : 0;
     const uint64_t copies = 2 + 5; /* a receive buffer that doubles, and the buffers for its file */
-    return rings * ring + (points + own_points) * POINT_SCRATCH_BYTES + slots * SLOT_SCRATCH_BYTES +
-           lists * (list_bytes + listed * sizeof(struct ring_member)) + copies * list_bytes;
+    const uint64_t nearby = config->ring_compact != 0 ? 0 : KIB + points * NEARBY_POINT_BYTES;
+    return rings * ring + holders * nearby + (points + own_points) * POINT_SCRATCH_BYTES +
+           slots * SLOT_SCRATCH_BYTES + lists * (list_bytes + listed * sizeof(struct ring_member)) +
+           copies * list_bytes;
 }
 
 /* Any node may receive a managed topology. Each view may hold another epoch, with rings that keep

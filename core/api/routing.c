@@ -60,13 +60,19 @@ enum henge_status henge_view_locate_many(const struct henge_view *view, const ui
     return HENGE_OK;
 }
 
-static enum henge_status route_group(const struct henge_view *view, const uint64_t *hashes,
-                                     size_t count, size_t replicas,
-                                     struct henge_route *routes_out) {
+/* Always inlined, like ring_route_prefetch. */
+__attribute__((always_inline)) static inline void
+prefetch_routes(const struct henge_view *view, const uint64_t *hashes, size_t count) {
     ring_route_prefetch(view->ring->ring, hashes, count);
     if (view->ring_next->ring != view->ring->ring) {
         ring_route_prefetch(view->ring_next->ring, hashes, count);
     }
+}
+
+static enum henge_status route_group(const struct henge_view *view, const uint64_t *hashes,
+                                     size_t count, size_t replicas,
+                                     struct henge_route *routes_out) {
+    prefetch_routes(view, hashes, count);
     enum henge_status status = HENGE_OK;
     for (size_t i = 0; i < count && status == HENGE_OK; i++) {
         status = henge_view_route(view, hashes[i], replicas, &routes_out[i]);
@@ -80,6 +86,43 @@ enum henge_status henge_view_route_many(const struct henge_view *view, const uin
     enum henge_status status = is_valid_replicas(replicas) ? HENGE_OK : HENGE_INVALID;
     for (size_t at = 0; at < count && status == HENGE_OK; at += GROUP_HASHES) {
         status = route_group(view, &hashes[at], group_size(count - at), replicas, &routes_out[at]);
+    }
+    return status;
+}
+
+enum henge_status henge_view_locate_all(const struct henge_view *view, uint64_t hash,
+                                        size_t replicas, struct henge_owners *owners_out) {
+    const struct endpoint_lookup *lookup = &view->endpoints;
+    if (__builtin_expect(replicas == TABLE_OWNERS, 1) &&
+        __builtin_expect(lookup->all.one != NULL, 1)) {
+        return lookup->all.one(lookup, hash, owners_out);
+    }
+    return lookup->search_all(lookup, hash, replicas, owners_out);
+}
+
+static enum henge_status locate_all_group(const struct henge_view *view, const uint64_t *hashes,
+                                          size_t count, size_t replicas,
+                                          struct henge_owners *owners_out) {
+    const struct endpoint_lookup *lookup = &view->endpoints;
+    if (replicas == TABLE_OWNERS && lookup->all.group != NULL) {
+        lookup->all.group(lookup, hashes, count, owners_out);
+        return HENGE_OK;
+    }
+    prefetch_routes(view, hashes, count);
+    enum henge_status status = HENGE_OK;
+    for (size_t i = 0; i < count && status == HENGE_OK; i++) {
+        status = lookup->search_all(lookup, hashes[i], replicas, &owners_out[i]);
+    }
+    return status;
+}
+
+enum henge_status henge_view_locate_all_many(const struct henge_view *view, const uint64_t *hashes,
+                                             size_t count, size_t replicas,
+                                             struct henge_owners *owners_out) {
+    enum henge_status status = is_valid_replicas(replicas) ? HENGE_OK : HENGE_INVALID;
+    for (size_t at = 0; at < count && status == HENGE_OK; at += GROUP_HASHES) {
+        status =
+            locate_all_group(view, &hashes[at], group_size(count - at), replicas, &owners_out[at]);
     }
     return status;
 }

@@ -4,6 +4,7 @@
  * old view is freed, and views/slot_quarantine.h when its slots are reused. */
 #include "core/node/gossip_drivers.h"
 #include "core/node/gossip_node.h"
+#include "core/node/views/view_nearby.h"
 #include "membership/state/table.h"
 
 /* Reports the current ring, if its version has advanced. */
@@ -66,6 +67,13 @@ static void finish(struct gossip_node *node, uint64_t now_ns, bool with_ring) {
     }
 }
 
+static void update_nearby_table(struct gossip_node *node) {
+    struct henge_view *view = view_set_current(&node->views);
+    if (view != NULL) {
+        view_nearby_update(node->ring_cache->memory, &view->ring->table->nearby_tables, view);
+    }
+}
+
 /* Only steps 1 to 4 can fail. Readers then keep the old view, and the changes stay pending. */
 static bool publish_to_readers(struct gossip_node *node, uint64_t now_ns, bool with_ring) {
     struct view_set *views = &node->views;
@@ -107,12 +115,15 @@ static bool publish_to_readers(struct gossip_node *node, uint64_t now_ns, bool w
     gossip_slots_mark_up(node, view);
     report_published(node, has_fresh_rings);
 
-    /* 7. Retire the old view, which is freed once no reader holds it. */
+    /* 7. Add the table for nearby lookups, if they are in use. Readers need not wait for it. */
+    update_nearby_table(node);
+
+    /* 8. Retire the old view, which is freed once no reader holds it. */
     if (old != NULL) {
         view_set_retire(views, old, now_ns);
     }
 
-    /* 8. Start the next batch, at a pace that the thread can afford. */
+    /* 9. Start the next batch, at a pace that the thread can afford. */
     if (node->ring_cache->has_budget) {
         publication_shown(&node->publication, node->ring_cache->shown_members);
     }
@@ -211,6 +222,7 @@ void gossip_view_publish_due(struct gossip_node *node, uint64_t now_ns) {
             publish_members(node, now_ns);
         }
     }
+    update_nearby_table(node);
 }
 
 uint64_t gossip_node_publish_deadline(const struct gossip_node *node) {

@@ -333,6 +333,7 @@ enum henge_status henge_follower_refresh(struct henge_follower *follower, unsign
     if (follower->checked_ns == 0 || now_ns - follower->checked_ns >= interval_ms * NS_PER_MS) {
         follower->checked_ns = now_ns;
         follower->status = check(follower);
+        view_snapshot_update_nearby_table(&follower->memory, follower->current);
         free_unpinned(follower, &follower->current->older);
     }
     if (follower->status != HENGE_OK && reason_out != NULL) {

@@ -23,6 +23,7 @@ struct view_section {
 
     /* A ring. */
     struct henge_ring *ring;
+    struct shared_nearby_table *nearby_tables; /* held by the views of this ring */
     char role[HENGE_LABEL_BYTES];
 };
 

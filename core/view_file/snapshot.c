@@ -1,6 +1,7 @@
 /* core/view_file/snapshot.c - see snapshot.h. */
 #include "core/view_file/snapshot.h"
 #include "core/node/views/view_endpoints.h"
+#include "core/node/views/view_nearby.h"
 #include "ring/ring_internal.h"
 
 /* A ring may be at another index by now, because the next ring becomes the current one. */
@@ -204,6 +205,7 @@ enum henge_status view_snapshot_finish(struct memory *memory, struct view_snapsh
     if (!add_rings(memory, snapshot, before) || !add_endpoints(memory, snapshot, before)) {
         return HENGE_NO_MEMORY;
     }
+    view_nearby_inherit(snapshot->view, before->view);
     const bool is_verified =
         memcmp(snapshot->sections, before->sections, sizeof(before->sections)) == 0;
     return add_state(snapshot, state) && (is_verified || do_slots_agree(snapshot)) ? HENGE_OK
@@ -230,9 +232,15 @@ struct view_snapshot *view_snapshot_create_empty(struct record_store *store) {
     return snapshot;
 }
 
+void view_snapshot_update_nearby_table(struct memory *memory, struct view_snapshot *snapshot) {
+    view_nearby_update(memory, &snapshot->sections[SECTION_RINGS]->nearby_tables, snapshot->view);
+}
+
 void view_snapshot_destroy(struct record_store *store, struct view_snapshot *snapshot) {
     struct memory *memory = store->memory;
     if (snapshot->view != NULL) {
+        view_nearby_detach(memory, &snapshot->sections[SECTION_RINGS]->nearby_tables,
+                           snapshot->view);
         view_endpoints_detach(memory, &snapshot->sections[SECTION_MEMBERS]->endpoints,
                               snapshot->view);
     }

@@ -31,6 +31,8 @@ enum henge_status view_snapshot_finish(struct memory *memory, struct view_snapsh
                                        const uint8_t *state, const struct view_snapshot *before);
 /* Returns view 0, which has no members, or NULL if out of memory. */
 struct view_snapshot *view_snapshot_create_empty(struct record_store *store);
+/* As view_nearby_update, for a finished snapshot. */
+void view_snapshot_update_nearby_table(struct memory *memory, struct view_snapshot *snapshot);
 /* It need not be finished. */
 void view_snapshot_destroy(struct record_store *store, struct view_snapshot *snapshot);
 

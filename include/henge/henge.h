@@ -14,14 +14,15 @@
  * Who owns a key. Hash the key with henge_ring_hash, obtain a view (reader.h), and choose the call
  * by what you need. If in doubt, use the first.
  *
- *   You need                                      Call                    For a batch
- *   The address of the first owner that is up     henge_view_locate       henge_view_locate_many
- *   All owners and pending owners, for a write    henge_view_route        henge_view_route_many
+ *   You need                                      Call                   For a batch
+ *   The address of the first owner that is up     henge_view_locate      henge_view_locate_many
+ *   The addresses of all owners, for a write      henge_view_locate_all  henge_view_locate_all_many
+ *   Only the slots of those owners                henge_view_route       henge_view_route_many
  *   The one primary, under a managed topology     henge_view_primary
- *   The first owner in a given ring, up or down   henge_ring_owner_hash   henge_ring_owner_many
+ *   The first owner in a given ring, up or down   henge_ring_owner_hash  henge_ring_owner_many
  *   All owners in a given ring                    henge_ring_owners
  *
- * The calls below the first row return slots, which henge_view_endpoint turns into addresses. The
+ * The calls below the second row return slots, which henge_view_endpoint turns into addresses. The
  * other lookups in reader.h, ring.h and inline.h are variants of these. A replicated store needs
  * none of them, because henge forwards each operation to the key's primary.
  *

@@ -197,8 +197,12 @@ class node {
 
     /* Whether this node reaches more than half of the owners, and how often it has learned that it
      * was declared dead: see henge/conditions.h. Any thread; they never block. */
-    bool has_majority() const noexcept { return henge_node_has_majority(self); }
-    uint64_t absences() const noexcept { return henge_node_absences(self); }
+    bool has_majority() const noexcept {
+        return henge_node_has_majority(self);
+    }
+    uint64_t absences() const noexcept {
+        return henge_node_absences(self);
+    }
 
     /* The application's own health conditions: see henge_condition_define. Any thread. They may
      * block for about a millisecond, and throw henge::error. */
@@ -307,12 +311,23 @@ class section {
         return henge_view_locate(seen, hash, replicas, &found) == HENGE_OK ? std::optional(found)
                                                                            : std::nullopt;
     }
-    /* henge_view_locate_many and henge_view_route_many, for an array or vector of strings. The
-     * output must have one element for each key. */
+    /* Finds the key's owners and pending owners, with their flags and endpoints. */
+    [[nodiscard]] henge_status locate_all(std::string_view key, std::size_t replicas,
+                                          henge_owners &owners_out) const noexcept {
+        const uint64_t hash = henge_ring_hash(key.data(), key.size());
+        return henge_view_locate_all(seen, hash, replicas, &owners_out);
+    }
+    /* The batch lookups of henge/routing.h, for an array or vector of strings. The output must have
+     * one element for each key. */
     template <typename Keys>
     [[nodiscard]] henge_status locate_many(const Keys &keys, std::size_t replicas,
                                            henge_endpoint *endpoints_out) const noexcept {
         return in_batches(henge_view_locate_many, keys, replicas, endpoints_out);
+    }
+    template <typename Keys>
+    [[nodiscard]] henge_status locate_all_many(const Keys &keys, std::size_t replicas,
+                                               henge_owners *owners_out) const noexcept {
+        return in_batches(henge_view_locate_all_many, keys, replicas, owners_out);
     }
     template <typename Keys>
     [[nodiscard]] henge_status route_many(const Keys &keys, std::size_t replicas,

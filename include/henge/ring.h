@@ -123,12 +123,17 @@ HENGE_PUBLIC size_t henge_ring_walk(const struct henge_ring *ring, uint64_t hash
 /* Load-balances a request that any of the first `count` owners can serve. Returns the first owner
  * that is up and whose load is below load_max or, failing that, the least loaded owner that is up.
  * Owners with HENGE_OWNER_UNREACHABLE are considered only if no other is up.
- * Returns HENGE_NO_SLOT if no owner is up, or if `count` is invalid for henge_ring_owners.
+ * Returns HENGE_NO_SLOT if no owner is up, or if `count` is 0.
  *
  * The caller measures the loads, and load_by_slot must cover every slot of the ring. A good value
- * for load_max is about 1.25 times the mean load. This applies consistent hashing with bounded
- * loads (Mirrokni, Thorup and Zadimoghaddam, SODA 2018) to a single request; ownership does not
- * change. [wait-free] */
+ * for load_max is about 1.25 times the mean load. If members have different weights, divide each
+ * load by the member's weight (docs/ring.md). This applies consistent hashing with bounded loads
+ * (Mirrokni, Thorup and Zadimoghaddam, SODA 2018) to a single request; ownership does not change.
+ *
+ * The owners are those of henge_ring_walk, so `count` may exceed HENGE_ROUTE_OWNERS_MAX. The bound
+ * holds for a hot key only if it has enough of them, so pass SIZE_MAX if any member can serve any
+ * key. The walk stops at the first owner that qualifies. With such a count, it may use 16 KiB of
+ * stack, and libraries before 0.7.0 return HENGE_NO_SLOT. [wait-free] */
 HENGE_PUBLIC uint32_t henge_ring_pick(const struct henge_ring *ring, uint64_t hash, size_t count,
                                       const uint32_t *load_by_slot, uint32_t load_max);
 

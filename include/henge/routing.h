@@ -48,7 +48,10 @@ HENGE_PUBLIC bool henge_view_is_unreachable(const struct henge_view *view, uint3
  * its publisher's zone. The flag has no effect if there is no such owner, or this node has no zone.
  *
  * Callers in different zones choose different owners, so use it only for requests that any owner
- * can serve. Libraries before 0.6.0 reject it with HENGE_INVALID. */
+ * can serve. Libraries before 0.6.0 reject it with HENGE_INVALID.
+ *
+ * The first such lookup of three replicas sets a flag in the view. The node or follower then keeps
+ * a table for its zone, which makes later ones faster (docs/ring.md). */
 enum { HENGE_LOCATE_NEARBY = 1 << 30 };
 
 /* Returns the endpoint of the first owner that is up, among the `replicas` owners that
@@ -81,6 +84,36 @@ henge_view_locate_many(const struct henge_view *view, const uint64_t *hashes, si
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_view_route_many(const struct henge_view *view, const uint64_t *hashes, size_t count,
                       size_t replicas, struct henge_route *routes_out);
+
+/* An owner or pending owner of a hash, with all that is needed to send it a request. */
+struct henge_owner {
+    /* If the view does not list the member, only the slot is set and the ID is 0. Such an owner is
+     * never HENGE_OWNER_UP. */
+    struct henge_endpoint endpoint;
+    uint32_t flags;    /* HENGE_OWNER_*, as in a route */
+    uint32_t replaces; /* set only for a pending owner: see henge_route_pending */
+};
+
+/* A plain value that may be copied and kept after the section. */
+struct henge_owners {
+    uint32_t owners_count;
+    uint32_t pending_count;
+    /* The current owners in preference order, followed by the pending ones. */
+    struct henge_owner owners[2 * HENGE_ROUTE_OWNERS_MAX];
+};
+
+/* Finds everyone who must get a write: the owners and pending owners that henge_view_route lists,
+ * with their flags and endpoints. It fails as henge_view_route does, and is faster than that
+ * followed by henge_view_endpoint, especially for three replicas. [wait-free] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_view_locate_all(const struct henge_view *view, uint64_t hash, size_t replicas,
+                      struct henge_owners *owners_out);
+
+/* Batch form of henge_view_locate_all. It writes one result for each of the `count` hashes, or
+ * fails and writes none. [wait-free] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_view_locate_all_many(const struct henge_view *view, const uint64_t *hashes, size_t count,
+                           size_t replicas, struct henge_owners *owners_out);
 
 /* Returns one fingerprint of both the current and the next ring. A route depends on both, but its
  * ring_fingerprint covers only the current one, and so misses a member that has started to join.

@@ -82,6 +82,9 @@ static void use(const struct henge_view *view, uint64_t seed) {
             ASSERT(routed == HENGE_OK && henge_route_has(&route, owner.slot));
             ASSERT(henge_members_find(view, name, &found) == HENGE_OK && found.slot == owner.slot);
         }
+        struct henge_owners all;
+        ASSERT(henge_view_locate_all(view, hash, count, &all) == routed);
+        ASSERT(routed != HENGE_OK || all.owners_count == route.owners_count);
         ASSERT(henge_view_admit(view, hash, henge_view_primary(view, hash, NULL), 1) != HENGE_OK);
     }
 }

@@ -1,6 +1,7 @@
-/* node.cpp - a henge::node has a majority until it leaves. bindings.sh runs this. */
+/* node.cpp - a henge::node owns its keys, and has a majority until it leaves. bindings.sh runs it. */
 #include <henge/henge.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <iostream>
 #include <thread>
@@ -12,12 +13,28 @@ static bool await_majority(const henge::node &node, bool expected) {
     return node.has_majority() == expected;
 }
 
+static bool is_the_only_owner(const henge::node &node) {
+    henge::reader reader(node, "main");
+    const henge::section now(reader);
+    const char *const keys[] = {"cart:9", "user:17"};
+    henge_owners found[3];
+    henge::require(now.locate_all_many(keys, 3, found), "locate_all_many");
+    henge::require(now.locate_all("cart:9", 3, found[2]), "locate_all");
+    const uint64_t id = now.locate("cart:9", 3).value().id;
+    return std::all_of(std::begin(found), std::end(found), [id](const henge_owners &owners) {
+        return owners.owners_count == 1 && owners.owners[0].endpoint.id == id;
+    });
+}
+
 int main() try {
     henge::config config;
     config.set("name", "alone").set("bind", "127.0.0.1:0").set("insecure", "yes");
     const henge::node node(config, 0);
     if (!await_majority(node, true) || node.absences() != 0) {
         throw std::runtime_error("the only member has no majority, or has been absent");
+    }
+    if (!is_the_only_owner(node)) {
+        throw std::runtime_error("locate_all does not find the only member");
     }
     if (node.prepare_restart(0) || !node.prepare_restart(60000)) {
         throw std::runtime_error("prepare_restart does not report whether it has waited");

@@ -1,6 +1,6 @@
 /* tests/stress/stress_view.c - two reader threads look keys up while members come and go.
  *
- * A real runtime over the memory transport: one node that stays, and one thread that makes others
+ * A real runtime over the memory transport: two nodes that stay, and one thread that makes others
  * join and go, as fast as it can, for a fixed number of rounds; each round changes the ring several
  * times. Readers must always get an owner that is a member of the very view they hold, and the same
  * one at the end of the section: tables are brought up to date and published again, and a ring that
@@ -23,7 +23,7 @@ enum { READERS = 2, ROUNDS = 150, HELD_BLOCKS = 8192, LOOKUPS = 8, POISON = 0xdd
 
 static _Atomic bool is_over;
 static bool plant_early_free;
-static _Atomic uint64_t lookups, failures, torn;
+static _Atomic uint64_t lookups, lookups_with_table, failures, torn;
 
 /* The allocator: malloc, with poisoned blocks that stay mapped for HELD_BLOCKS further releases. */
 static void *_Atomic held[HELD_BLOCKS];
@@ -82,6 +82,18 @@ static bool locates_owners(const struct henge_view *view, const struct henge_rou
            is_owner_or_none(view, route, &batched);
 }
 
+static bool locates_all_owners(const struct henge_view *view, const struct henge_route *route) {
+    struct henge_owners all;
+    bool is_good = henge_view_locate_all(view, route->hash, 3, &all) == HENGE_OK &&
+                   all.owners_count == route->owners_count;
+    for (uint32_t i = 0; is_good && i < all.owners_count; i++) {
+        const struct henge_endpoint *endpoint = &all.owners[i].endpoint;
+        is_good = endpoint->slot == route->owners[i].slot &&
+                  (endpoint->id == 0 || is_owner_or_none(view, route, endpoint));
+    }
+    return is_good;
+}
+
 static uint32_t look_up(const struct henge_view *view, uint64_t key) {
     uint64_t hash = henge_ring_hash(&key, sizeof(key));
     struct henge_member member;
@@ -92,9 +104,12 @@ static uint32_t look_up(const struct henge_view *view, uint64_t key) {
     is_good =
         is_good &&
         henge_ring_owners(henge_view_ring(view, HENGE_RING_CURRENT), hash, 3, &route) == HENGE_OK &&
-        route.owners[0].slot == slot &&
+        route.owners[0].slot == slot && locates_all_owners(view, &route) &&
         locates_owners(view, &route, key % 2 == 0 ? 3 : 3 | HENGE_LOCATE_NEARBY);
     atomic_fetch_add_explicit(&lookups, 1, memory_order_relaxed);
+    if (atomic_load_explicit(&view->endpoints.nearby_table, memory_order_relaxed) != NULL) {
+        atomic_fetch_add_explicit(&lookups_with_table, 1, memory_order_relaxed);
+    }
     if (!is_good) {
         atomic_fetch_add_explicit(&failures, 1, memory_order_relaxed);
     }
@@ -211,6 +226,7 @@ int main(int count, char **arguments) {
         return 1;
     }
     struct henge_node *stays = nodes_start(runtime, &config, "m0", NULL);
+    (void)nodes_start(runtime, &config, "m6", stays); /* a nearby table needs three owners */
     for (int index = 0; index < READERS; index++) {
         pthread_create(&readers[index], NULL,
                        plant_early_free ? read_without_section : read_in_sections, stays);
@@ -227,15 +243,16 @@ int main(int count, char **arguments) {
         return 1;
     }
     printf("%d joins and as many ends in %.1f s (%.0f changes/s), %llu views, %llu rings, "
-           "%llu lookups, %llu failed, %llu torn\n",
+           "%llu lookups (%llu with a nearby table), %llu failed, %llu torn\n",
            ROUNDS, took, 2 * ROUNDS / took, (unsigned long long)stats.views_published,
            (unsigned long long)stats.ring_version, (unsigned long long)lookups,
-           (unsigned long long)failures, (unsigned long long)torn);
+           (unsigned long long)lookups_with_table, (unsigned long long)failures,
+           (unsigned long long)torn);
     henge_runtime_destroy(runtime);
     for (int place = 0; place < HELD_BLOCKS; place++) {
         free(held[place]);
     }
-    if (failures > 0 || torn > 0 || (lookups == 0 && !plant_early_free)) {
+    if (failures > 0 || torn > 0 || (lookups_with_table == 0 && !plant_early_free)) {
         printf("FAILED: %llu lookups, %llu torn views\n", (unsigned long long)failures,
                (unsigned long long)torn);
         return 1;

@@ -54,7 +54,7 @@ pub use follower::{Follower, Publisher};
 pub use health::{Condition, Health, Watchdog};
 pub use installed::RingMember;
 pub use logging::{log_to, LogLevel};
-pub use routing::{key_hash, Endpoint, Owner, Route, NEARBY};
+pub use routing::{key_hash, Endpoint, Owner, Owners, Route, NEARBY};
 
 const OK: u32 = HENGE_OK;
 const TIMEOUT: u32 = HENGE_TIMEOUT;

@@ -72,6 +72,29 @@ impl Route {
     }
 }
 
+/// All owners of one key, with their endpoints.
+#[derive(Clone, Copy, Debug)]
+pub struct Owners(henge_owners);
+
+impl Owners {
+    /// The current owners, in preference order. One that the view does not list has no endpoint.
+    pub fn current(&self) -> impl Iterator<Item = (Owner, Option<Endpoint>)> + '_ {
+        self.slice(0, self.0.owners_count)
+    }
+
+    /// The members that become owners once all joins and drains have completed. Send writes to them too.
+    pub fn pending(&self) -> impl Iterator<Item = (Owner, Option<Endpoint>)> + '_ {
+        self.slice(self.0.owners_count, self.0.pending_count)
+    }
+
+    fn slice(&self, first: u32, count: u32) -> impl Iterator<Item = (Owner, Option<Endpoint>)> + '_ {
+        self.0.owners[first as usize..][..count as usize].iter().map(|raw| {
+            let owner = Owner::new(raw.endpoint.slot as u16, raw.flags as u16);
+            (owner, Endpoint::if_found(raw.endpoint))
+        })
+    }
+}
+
 type BatchLookup<T> =
     unsafe extern "C" fn(*const henge_view, *const u64, usize, usize, *mut T) -> henge_status;
 
@@ -144,6 +167,27 @@ impl Section<'_> {
         check_replicas(replicas & !NEARBY);
         self.in_batches(hashes, |hash| *hash, replicas, henge_view_locate_many)
             .map(Endpoint::if_found)
+    }
+
+    /// Everyone who must get a write to the key, which is no one if the ring is empty. Panics if `replicas` is 0 or
+    /// exceeds [`OWNERS_MAX`].
+    pub fn locate_all(&self, key: &[u8], replicas: usize) -> Owners {
+        check_replicas(replicas);
+        let mut found = henge_owners::default();
+        // SAFETY: the section is open. The call fails only for an empty ring, and then writes nothing.
+        unsafe { henge_view_locate_all(self.view, key_hash(key), replicas, &mut found) };
+        Owners(found)
+    }
+
+    /// Like [`Section::locate_all`] for each key, with overlapping cache misses.
+    pub fn locate_all_many<'a, K: AsRef<[u8]>>(
+        &'a self,
+        keys: &'a [K],
+        replicas: usize,
+    ) -> impl Iterator<Item = Owners> + 'a {
+        check_replicas(replicas);
+        self.in_batches(keys, |key| key_hash(key.as_ref()), replicas, henge_view_locate_all_many)
+            .map(Owners)
     }
 
     /// The route of each key, which has no owners if the ring is empty. Panics if `replicas` is 0 or exceeds

@@ -70,6 +70,13 @@ fn batches_agree_with_single_lookups() -> Result<(), Error> {
             assert_eq!(found.address(), view.member(slot).unwrap().address());
         }
     }
+    for (key, batched) in keys.iter().zip(view.locate_all_many(&keys, 3)) {
+        for found in [batched, view.locate_all(key.as_bytes(), 3)] {
+            let addresses = found.current().map(|(_, endpoint)| endpoint.unwrap().address());
+            assert!(addresses.eq(view.owners(key.as_bytes(), 3).map(|owner| owner.address())));
+            assert_eq!(found.pending().count(), 0);
+        }
+    }
     Ok(())
 }
 

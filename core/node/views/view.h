@@ -50,8 +50,9 @@ struct henge_view {
     struct view_topology *topology; /* one reference; NULL in gossip mode */
     struct primary_lookup primaries;
     struct endpoint_lookup endpoints;
-    struct endpoint_table *endpoint_table; /* one reference, or NULL: see view_endpoints.h */
-    uint64_t endpoints_digest;             /* the sum of the members' endpoint_digest_term */
+    struct endpoint_table *endpoint_table;    /* one reference, or NULL: see view_endpoints.h */
+    struct shared_nearby_table *nearby_table; /* one reference, or NULL: see view_nearby.h */
+    uint64_t endpoints_digest;                /* the sum of the members' endpoint_digest_term */
     struct role_rings role_rings[HENGE_RING_ROLES_MAX];
     struct view_set *set; /* which has published it, and will free it */
     bool is_ring_pending; /* the members imply a newer ring, which has not been built yet */

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/prefetch.h"
 #include "core/node/views/view_endpoints.h"
+#include "core/node/views/view_nearby.h"
 #include "membership/rules/limits.h"
 #include "membership/state/table.h"
 #include <string.h>
@@ -306,12 +307,14 @@ struct henge_view *view_build(const struct view_source *source, const struct hen
         view_destroy(source->pools, view, &(struct view_siblings){.current = before});
         return NULL;
     }
+    view_nearby_inherit(view, before);
     *changes = (struct view_changes){0};
     return view;
 }
 
 void view_destroy(const struct view_pools *pools, struct henge_view *view,
                   const struct view_siblings *siblings) {
+    view_nearby_detach(pools->ring_cache->memory, &view->ring->table->nearby_tables, view);
     view_endpoints_detach(pools->ring_cache->memory, &pools->ring_cache->endpoints, view);
     shared_ring_release(view->ring);
     shared_ring_release(view->ring_next);

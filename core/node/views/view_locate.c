@@ -65,6 +65,72 @@ static enum henge_status search_nearby(const struct endpoint_lookup *lookup, uin
     return search(lookup, hash, replicas, endpoint_out, lookup->zone);
 }
 
+static inline void put_owner(const struct henge_view *view, uint32_t slot, uint32_t flags,
+                             struct henge_owner *owner_out) {
+    if (view_lists_slot(view, slot)) {
+        (void)view_put_endpoint(view, slot, &owner_out->endpoint);
+        owner_out->flags = flags;
+    } else {
+        owner_out->endpoint = (struct henge_endpoint){.slot = slot};
+        owner_out->flags = flags & ~RING_SLOT_FLAGS_MASK; /* its state may be newer than the view */
+    }
+}
+
+static enum henge_status search_all(const struct endpoint_lookup *lookup, uint64_t hash,
+                                    size_t replicas, struct henge_owners *owners_out) {
+    const struct henge_view *view = view_of(lookup);
+    struct henge_route route;
+    const enum henge_status status = henge_ring_owners(lookup->ring, hash, replicas, &route);
+    if (status != HENGE_OK) {
+        return status;
+    }
+    if (view->ring_next->ring != lookup->ring) {
+        ring_route_pending(view->ring_next->ring, replicas, &route);
+    }
+    owners_out->owners_count = route.owners_count;
+    owners_out->pending_count = route.pending_count;
+    for (uint32_t i = 0; i < route.owners_count; i++) {
+        put_owner(view, route.owners[i].slot, route.owners[i].flags, &owners_out->owners[i]);
+    }
+    struct henge_owner *pending = &owners_out->owners[route.owners_count];
+    for (uint32_t i = 0; i < route.pending_count; i++) {
+        put_owner(view, route.pending[i].slot, route.pending[i].flags, &pending[i]);
+        pending[i].replaces = route.pending[i].replaces;
+    }
+    return HENGE_OK;
+}
+
+/* A compact ring is meant to save memory, and partitions are a direct table already. */
+bool view_can_use_nearby_table(const struct endpoint_lookup *lookup) {
+    return lookup->zone != ENDPOINT_NO_ZONE && lookup->entries != NULL &&
+           lookup->has_three_owners && !lookup->ring->is_compact && lookup->ring->partitions == 0;
+}
+
+static struct locator nearby_locator(const struct endpoint_lookup *lookup) {
+    const struct henge_ring *ring = lookup->ring;
+    if (lookup->zone == ENDPOINT_NO_ZONE) {
+        return lookup->first;
+    }
+    if (view_can_use_nearby_table(lookup)) {
+        return (ring_is_narrow(ring) ? ring_kernel_best() : ring->kernel)->nearby_by_table;
+    }
+    return lookup->entries != NULL && lookup->has_three_owners
+               ? ring->kernel->nearby
+               : (struct locator){.one = search_nearby};
+}
+
+/* The fast path knows no pending owners, and derives HENGE_OWNER_ZONE_REPEAT from the number of
+ * zones. */
+static struct owners_locator owners_locator(const struct henge_view *view) {
+    const struct endpoint_lookup *lookup = &view->endpoints;
+    const struct henge_ring *ring = lookup->ring;
+    const bool has_tables = ring->partitions != 0 ? ring->has_spread_partitions : !ring->is_compact;
+    return lookup->entries != NULL && lookup->has_three_owners && has_tables &&
+                   view->ring_next->ring == ring
+               ? ring->kernel->all
+               : (struct owners_locator){0};
+}
+
 void view_locate_init(struct henge_view *view, const struct endpoint_entry *entries,
                       uint32_t zone) {
     const struct henge_ring *ring = view->ring->ring;
@@ -81,11 +147,10 @@ void view_locate_init(struct henge_view *view, const struct endpoint_entry *entr
     if (ring->is_compact && ring->partitions == 0) {
         lookup->first.one = search_first; /* its cells decide hardly any lookup */
     }
-    if (zone == ENDPOINT_NO_ZONE) {
-        lookup->nearby = lookup->first;
-    } else if (has_fast_path && lookup->has_three_owners) {
-        lookup->nearby = ring->kernel->nearby;
-    } else {
-        lookup->nearby = (struct locator){.one = search_nearby};
+    lookup->nearby = nearby_locator(lookup);
+    lookup->all = owners_locator(view);
+    for (uint32_t rank = 0; rank < TABLE_OWNERS; rank++) {
+        lookup->repeat_flags[rank] = rank < ring->zones_count ? 0 : HENGE_OWNER_ZONE_REPEAT;
     }
+    lookup->search_all = search_all;
 }

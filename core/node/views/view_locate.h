@@ -1,5 +1,5 @@
-/* core/node/views/view_locate.h - chooses one of a key's owners in any view, and selects the fast
- * paths (ring/kernel_locate.h) that a view allows. Both give the same results. */
+/* core/node/views/view_locate.h - finds one or all of a key's owners in any view, and selects the
+ * fast paths (ring/endpoint_lookup.h) that a view allows. Both give the same results. */
 #ifndef CORE_NODE_VIEWS_VIEW_LOCATE_H
 #define CORE_NODE_VIEWS_VIEW_LOCATE_H
 
@@ -7,6 +7,7 @@
 
 /* Sets view->endpoints, before the view is published. `entries` may be NULL. */
 void view_locate_init(struct henge_view *view, const struct endpoint_entry *entries, uint32_t zone);
+bool view_can_use_nearby_table(const struct endpoint_lookup *lookup);
 
 static inline void endpoint_entry_fill(const struct record *record,
                                        struct endpoint_entry *entry_out) {

@@ -5,7 +5,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-static const char *const names[] = {"plain", "sse2", "avx2"};
+static const char *const names[] = {"plain", "sse2", "avx2", "neon"};
 enum { KERNELS = sizeof(names) / sizeof(names[0]), HASHES = 257 };
 
 static void check_route(const struct henge_ring *ring, uint64_t hash) {
@@ -141,4 +141,7 @@ Test(kernels, are_found_by_name) {
     cr_assert_eq(ring_kernel_of_name(ring_kernel_best()->name), ring_kernel_best());
     cr_assert_not_null(ring_kernel_of_name("plain"));
     cr_assert_null(ring_kernel_of_name("nosuch"));
+#ifdef __aarch64__
+    cr_assert_str_eq(ring_kernel_best()->name, "neon");
+#endif
 }

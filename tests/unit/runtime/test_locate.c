@@ -3,7 +3,9 @@
 #include "base/hash.h"
 #include "core/node/views/view_endpoints.h"
 #include "core/node/views/view_locate.h"
+#include "core/node/views/view_nearby.h"
 #include "core/view_file/disk.h"
+#include "ring/nearby_table.h"
 #include "ring/owner_choice.h"
 #include "ring/ring_internal.h"
 #include "tests/unit/runtime/followed_view.h"
@@ -18,7 +20,7 @@ static const char *const zones[] = {"a", "b", "c", "d", "e"};
 static struct random draws;
 static unsigned seed;
 static const char *own_zone;
-static struct { unsigned diverted, remote, gone, reused_slots; } seen;
+static struct { unsigned diverted, remote, gone, reused_slots, node_tables, follower_tables; } seen;
 
 /* A member that dies is replaced by one with another name. */
 static struct place {
@@ -139,14 +141,20 @@ static struct henge_endpoint reference(const struct henge_view *of, uint64_t has
     return (struct henge_endpoint){record->endpoint_id, owners[chosen].address, slots[chosen]};
 }
 
+/* Some are at a point or just after it, where the tables do not decide. */
+static void draw_hashes(const struct henge_ring *ring, uint64_t *hashes_out) {
+    for (size_t i = 0; i < HASHES; i++) {
+        const uint64_t point = ring->points[below(ring->points_count)];
+        hashes_out[i] = i % 8 == 0 ? point + (uint64_t)below(2) * 0x10000 : random_u64(&draws);
+    }
+}
+
 static void check_lookups(const struct henge_view *of, size_t replicas, bool is_nearby) {
     const struct henge_ring *ring = of->ring->ring;
     const size_t argument = replicas | (is_nearby ? HENGE_LOCATE_NEARBY : 0);
     uint64_t hashes[HASHES];
     struct henge_endpoint batch[HASHES];
-    for (size_t i = 0; i < HASHES; i++) {
-        hashes[i] = i % 8 == 0 ? ring->points[below(ring->points_count)] : random_u64(&draws);
-    }
+    draw_hashes(ring, hashes);
     bool is_right = henge_view_locate_many(of, hashes, HASHES, argument, batch) == HENGE_OK;
     for (size_t i = 0; i < HASHES; i++) {
         const struct henge_endpoint expected = reference(of, hashes[i], replicas, is_nearby);
@@ -162,17 +170,61 @@ static void check_lookups(const struct henge_view *of, size_t replicas, bool is_
     }
 }
 
+static bool are_reference_owners(const struct henge_view *of, uint64_t hash, size_t replicas,
+                                 const struct henge_owners *found) {
+    const struct henge_ring *ring = of->ring->ring;
+    uint32_t slots[HENGE_ROUTE_OWNERS_MAX];
+    const uint32_t count = reference_owners(ring, hash, replicas, slots);
+    bool has_serving = false;
+    for (uint32_t i = 0; i < count; i++) {
+        has_serving |= ring_slot_is_serving(of->live_status->up, slots[i]);
+    }
+    bool is_right = found->owners_count == count && found->pending_count == 0;
+    for (uint32_t i = 0; is_right && i < count; i++) {
+        struct henge_member member;
+        struct henge_endpoint expected = {.slot = slots[i]};
+        unsigned flags = i >= ring->zones_count ? HENGE_OWNER_ZONE_REPEAT : 0;
+        if (henge_members_by_slot(of, slots[i], &member) == HENGE_OK) {
+            const struct record *record = member.record;
+            expected = (struct henge_endpoint){record->endpoint_id, member.address, slots[i]};
+            flags |= ring_slot_state(of->live_status->up, slots[i]) & RING_SLOT_FLAGS_MASK;
+            flags |= (flags & HENGE_OWNER_NOT_SERVING) != 0 && !has_serving ? HENGE_OWNER_UP : 0;
+        }
+        is_right = found->owners[i].flags == flags &&
+                   memcmp(&found->owners[i].endpoint, &expected, sizeof(expected)) == 0;
+    }
+    return is_right;
+}
+
+static void check_all_owners(const struct henge_view *of, size_t replicas) {
+    static struct henge_owners batch[HASHES];
+    uint64_t hashes[HASHES];
+    draw_hashes(of->ring->ring, hashes);
+    bool is_right = henge_view_locate_all_many(of, hashes, HASHES, replicas, batch) == HENGE_OK;
+    for (size_t i = 0; is_right && i < HASHES; i++) {
+        struct henge_owners one;
+        is_right = henge_view_locate_all(of, hashes[i], replicas, &one) == HENGE_OK &&
+                   are_reference_owners(of, hashes[i], replicas, &one) &&
+                   are_reference_owners(of, hashes[i], replicas, &batch[i]);
+    }
+    if (!is_right) {
+        cr_assert_fail("seed %u, %s, all of %zu owners", seed, of->ring->ring->kernel->name,
+                       replicas);
+    }
+}
+
 static void check_view(const struct henge_view *of) {
-    static const char *const kernels[] = {"plain", "sse2", "avx2"};
+    static const char *const kernels[] = {"plain", "sse2", "avx2", "neon"};
     struct henge_ring *ring = of->ring->ring;
-    for (size_t i = 0; i < 3; i++) {
+    for (size_t i = 0; i < sizeof(kernels) / sizeof(*kernels); i++) {
         if (!ring_is_narrow(ring) && ring_kernel_of_name(kernels[i]) != NULL) {
             ring->kernel = ring_kernel_of_name(kernels[i]);
             view_locate_init((struct henge_view *)of, of->endpoints.entries, of->endpoints.zone);
         }
-        const size_t replicas = below(3) == 0 ? 3 : 1 + below(HENGE_ROUTE_OWNERS_MAX);
+        const size_t replicas = below(2) == 0 ? 3 : 1 + below(HENGE_ROUTE_OWNERS_MAX);
         check_lookups(of, replicas, false);
         check_lookups(of, replicas, true);
+        check_all_owners(of, replicas);
     }
 }
 
@@ -216,6 +268,8 @@ static void check_history(uint32_t members, uint32_t zones_count) {
         followed_write(view());
         cr_assert_eq(followed_refresh(), HENGE_STOPPED);
         check_view(followed_view());
+        seen.node_tables += view()->nearby_table != NULL;
+        seen.follower_tables += followed_view()->nearby_table != NULL;
         for (int i = 0; round == 4 && i < 20; i++) { /* until the dead are forgotten */
             step(600000 * MS);
         }
@@ -232,6 +286,7 @@ Test(locate, equals_the_reference_through_any_changes) {
     }
     cr_expect(seen.diverted > 0 && seen.remote > 0 && seen.gone > 0);
     cr_expect_gt(seen.reused_slots, 0);
+    cr_expect(seen.node_tables > 50 && seen.follower_tables > 50);
 }
 
 static void begin_with_three_zones(void) {
@@ -257,6 +312,104 @@ Test(three_zones, all_nearby_lookups_stay_in_the_zone) {
                  strcmp(record_zone(view_slot_record(of, owner.slot)), "b") == 0;
     }
     cr_expect_eq(local, LOOKUPS);
+}
+
+static void ask_nearby(const struct henge_view *of) {
+    struct henge_endpoint owner;
+    cr_assert_eq(henge_view_locate(of, 1, 3 | HENGE_LOCATE_NEARBY, &owner), HENGE_OK);
+}
+
+Test(three_zones, only_a_nearby_lookup_makes_a_node_or_follower_build_their_table) {
+    followed_check(view());
+    check_lookups(view(), 3, false);
+    check_lookups(view(), 2, true);
+    check_all_owners(view(), 3);
+    step(MS);
+    cr_expect_null(view()->nearby_table);
+    const uint64_t number = view()->number;
+    ask_nearby(view());
+    step(MS);
+    cr_expect(view()->nearby_table != NULL && view()->number == number);
+
+    (void)followed_refresh();
+    cr_expect_null(followed_view()->nearby_table);
+    ask_nearby(followed_view());
+    (void)followed_refresh();
+    cr_expect_not_null(followed_view()->nearby_table);
+}
+
+/* The kernel of the ring would hide a table that decides too few lookups. */
+Test(three_zones, the_nearby_table_decides_nearly_all_lookups_and_agrees_at_every_point) {
+    enum { LOOKUPS = 20000 };
+    ask_nearby(view());
+    step(MS);
+    const struct henge_ring *ring = view()->ring->ring;
+    const struct nearby_table *table = view()->nearby_table->table;
+    unsigned undecided = 0, wrong = 0;
+    for (unsigned i = 0; i < LOOKUPS; i++) {
+        const struct nearby_position at = nearby_position(table, random_u64(&draws));
+        size_t entry = 0;
+        while (table->cells[at.cell].thresholds[entry] < at.key) {
+            entry++;
+        }
+        undecided += table->cells[at.cell].owners[entry] == SLOT_SEARCH_POINTS;
+    }
+    cr_expect(undecided > 0 && undecided < LOOKUPS / 100, "%u", undecided);
+    for (size_t i = 0; i < 2 * (size_t)ring->points_count; i++) {
+        const uint64_t distance = UINT64_C(1) << below(44);
+        const uint64_t hash = ring->points[i / 2] + (i % 2 == 0 ? distance : 0 - distance);
+        struct henge_endpoint owner;
+        wrong += henge_view_locate(view(), hash, 3 | HENGE_LOCATE_NEARBY, &owner) != HENGE_OK ||
+                 owner.slot != reference(view(), hash, 3, true).slot;
+    }
+    cr_expect_eq(wrong, 0);
+}
+
+Test(three_zones, views_share_a_nearby_table_until_the_ring_changes) {
+    ask_nearby(view());
+    step(MS);
+    const struct henge_view *old = view();
+    henge_view_pin(old);
+    places[0].fields.generation++;
+    announce(&places[0], HENGE_ALIVE);
+    publish();
+    cr_expect(view() != old && view()->nearby_table == old->nearby_table);
+    places[0].fields.weight++;
+    announce(&places[0], HENGE_ALIVE);
+    publish();
+    cr_expect(view()->nearby_table != NULL && view()->nearby_table != old->nearby_table);
+    check_view(old);
+    henge_view_unpin(old);
+}
+
+/* The member list is published before the ring that has the new region. */
+Test(three_zones, a_member_stops_being_nearby_as_soon_as_the_view_says_so) {
+    ask_nearby(view());
+    places[0].fields.weight++;
+    announce(&places[0], HENGE_ALIVE);
+    publish();
+    const struct henge_ring *ring = view()->ring->ring;
+    for (uint32_t i = 1; i < PLACES_MAX / 2; i += 3) {
+        places[i].fields.region = "far";
+        places[i].fields.region_bytes = 3;
+        places[i].fields.generation++;
+        announce(&places[i], HENGE_ALIVE);
+    }
+    step(2 * MS);
+    cr_assert(view()->ring->ring == ring && view()->is_ring_pending);
+    cr_assert_not_null(view()->nearby_table);
+    check_lookups(view(), 3, true);
+}
+
+Test(three_zones, any_allocation_of_a_nearby_table_may_fail) {
+    ask_nearby(view());
+    for (int allowed = 0; view()->nearby_table == NULL; allowed++) {
+        cr_assert_lt(allowed, 100);
+        memory_fail_after(&world.memory, allowed);
+        step(MS);
+        memory_fail_after(&world.memory, -1);
+        check_lookups(view(), 3, true);
+    }
 }
 
 Test(three_zones, views_share_a_table_until_an_endpoint_changes) {

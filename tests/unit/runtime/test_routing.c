@@ -3,6 +3,7 @@
 #include "henge/routing.h"
 #include "core/node/views/view_locate.h"
 #include "ring/member_list.h"
+#include "ring/nearby_table.h"
 #include "tests/support/tier.h"
 #include "tests/unit/runtime/followed_view.h"
 #include "tests/unit/runtime/topology_world.h"
@@ -84,6 +85,10 @@ static void check_nearby(struct henge_view *of, const uint64_t *hashes, size_t c
     static struct henge_endpoint batch[BATCH_MAX];
     const uint32_t zone = view_member_at(of, below(of->count))->record->zone_number;
     view_locate_init(of, of->endpoints.entries, zone);
+    struct nearby_table *table = view_can_use_nearby_table(&of->endpoints) && below(2) == 0
+                                     ? nearby_table_build(&world.memory, &of->endpoints)
+                                     : NULL;
+    of->endpoints.nearby_table = table;
     REQUIRE(henge_view_locate_many(of, hashes, count, replicas | HENGE_LOCATE_NEARBY, batch) ==
             HENGE_OK);
     for (size_t i = 0; i < count; i++) {
@@ -102,6 +107,48 @@ static void check_nearby(struct henge_view *of, const uint64_t *hashes, size_t c
             henge_view_locate(of, hashes[i], replicas | HENGE_LOCATE_NEARBY, &one), &one);
         REQUIRE(one.slot == expected && memcmp(&one, &batch[i], sizeof(one)) == 0);
     }
+    of->endpoints.nearby_table = NULL;
+    of->endpoints.wants_nearby_table = false;
+    if (table != NULL) {
+        nearby_table_destroy(&world.memory, table);
+    }
+}
+
+static void check_owner(const struct henge_view *of, const struct henge_owner *owner, uint32_t slot,
+                        uint32_t flags) {
+    struct henge_endpoint expected = {.slot = slot};
+    if (henge_view_endpoint(of, slot, &expected) != HENGE_OK) {
+        flags &= ~RING_SLOT_FLAGS_MASK;
+    }
+    REQUIRE(memcmp(&owner->endpoint, &expected, sizeof(expected)) == 0 && owner->flags == flags);
+}
+
+static void check_owners(const struct henge_view *of, const struct henge_route *route,
+                         const struct henge_owners *found) {
+    REQUIRE(found->owners_count == route->owners_count);
+    REQUIRE(found->pending_count == route->pending_count);
+    for (uint32_t i = 0; i < route->owners_count; i++) {
+        check_owner(of, &found->owners[i], route->owners[i].slot, route->owners[i].flags);
+    }
+    for (uint32_t i = 0; i < route->pending_count; i++) {
+        const struct henge_owner *pending = &found->owners[route->owners_count + i];
+        check_owner(of, pending, route->pending[i].slot, route->pending[i].flags);
+        REQUIRE(pending->replaces == route->pending[i].replaces);
+    }
+}
+
+static void check_locate_all(const struct henge_view *of, const uint64_t *hashes, size_t count,
+                             size_t replicas, const struct henge_route *routes) {
+    static struct henge_owners batch[BATCH_MAX];
+    batch[count].owners_count = UINT32_MAX;
+    REQUIRE(henge_view_locate_all_many(of, hashes, count, replicas, batch) == HENGE_OK);
+    REQUIRE(batch[count].owners_count == UINT32_MAX);
+    for (size_t i = 0; i < count; i++) {
+        struct henge_owners one;
+        REQUIRE(henge_view_locate_all(of, hashes[i], replicas, &one) == HENGE_OK);
+        check_owners(of, &routes[i], &one);
+        check_owners(of, &routes[i], &batch[i]);
+    }
 }
 
 static void check_batch(const struct henge_view *of, size_t replicas) {
@@ -119,6 +166,7 @@ static void check_batch(const struct henge_view *of, size_t replicas) {
     for (size_t i = 0; i < count; i++) {
         check_hash(of, hashes[i], replicas, &routes[i], &endpoints[i]);
     }
+    check_locate_all(of, hashes, count, replicas, routes);
     check_nearby((struct henge_view *)of, hashes, count / 2, replicas);
 }
 
@@ -320,18 +368,24 @@ Test(routing, reports_an_empty_ring) {
     world_begin_as(&settings);
     cr_expect_eq(henge_view_locate(view(), hash, 3, &endpoint), HENGE_EMPTY);
     cr_expect_eq(henge_view_route_many(view(), &hash, 1, 3, &route), HENGE_EMPTY);
+    struct henge_owners owners;
+    cr_expect_eq(henge_view_locate_all(view(), hash, 3, &owners), HENGE_EMPTY);
+    cr_expect_eq(henge_view_locate_all_many(view(), &hash, 1, 3, &owners), HENGE_EMPTY);
     cr_expect_eq(henge_view_locate_many(view(), &hash, 1, 3, &endpoint), HENGE_OK);
     cr_expect(endpoint.slot == HENGE_NO_SLOT && endpoint.id == 0);
     world_end();
 }
 
 Test(endpoint, invalid_arguments_are_rejected) {
+    struct henge_owners owners;
     const size_t invalid[] = {0, HENGE_ROUTE_OWNERS_MAX + 1, SIZE_MAX, HENGE_LOCATE_NEARBY,
                               (HENGE_ROUTE_OWNERS_MAX + 1) | HENGE_LOCATE_NEARBY};
     struct henge_endpoint endpoint;
     for (size_t i = 0; i < sizeof(invalid) / sizeof(*invalid); i++) {
         cr_expect_eq(henge_view_locate(view(), 1, invalid[i], &endpoint), HENGE_INVALID);
         cr_expect_eq(henge_view_locate_many(view(), NULL, 0, invalid[i], NULL), HENGE_INVALID);
+        cr_expect_eq(henge_view_locate_all(view(), 1, invalid[i], &owners), HENGE_INVALID);
+        cr_expect_eq(henge_view_locate_all_many(view(), NULL, 0, invalid[i], NULL), HENGE_INVALID);
         cr_expect_eq(henge_view_route_many(view(), NULL, 0, invalid[i], NULL), HENGE_INVALID);
     }
     cr_expect_eq(henge_view_endpoint(view(), HENGE_NO_SLOT, &endpoint), HENGE_NOT_FOUND);

@@ -1,0 +1,68 @@
+/* ring/kernel_locate_all.h - the fast path from a hash to the flags and endpoints of its three
+ * owners, compiled into each kernel.
+ *
+ * It covers the case in which the ring's tables decide, the view lists all three owners, and at
+ * least one is serving. A kernel includes this file under the same conditions as
+ * kernel_locate.h. */
+#ifndef RING_KERNEL_LOCATE_ALL_H
+#define RING_KERNEL_LOCATE_ALL_H
+
+#include "ring/kernel_locate.h"
+
+/* Returns false if the general case is needed. No single state is tested, because it is
+ * unpredictable which owner is down. */
+__attribute__((always_inline)) static inline bool
+put_owners(const struct endpoint_lookup *lookup, struct three_owners found,
+           struct henge_owners *restrict owners_out) {
+    const struct endpoint_entry *entries = lookup->entries;
+    const _Atomic uint8_t *up_by_slot = lookup->up_by_slot;
+    const uint32_t slots[TABLE_OWNERS] = {found.first, found.second, found.third};
+    unsigned states = 0;
+    owners_out->owners_count = TABLE_OWNERS;
+    owners_out->pending_count = 0;
+#pragma GCC unroll 3
+    for (size_t rank = 0; rank < TABLE_OWNERS; rank++) {
+        const uint32_t slot = slots[rank];
+        if (__builtin_expect(entries[slot].id == 0, 0)) {
+            return false;
+        }
+        const unsigned state = ring_slot_state(up_by_slot, slot) & RING_SLOT_FLAGS_MASK;
+        (void)endpoint_put(&entries[slot], slot, &owners_out->owners[rank].endpoint);
+        owners_out->owners[rank].flags = state | lookup->repeat_flags[rank];
+        states |= state;
+    }
+    return (states & SLOT_SERVING) != 0;
+}
+
+static enum henge_status locate_all(const struct endpoint_lookup *lookup, uint64_t hash,
+                                    struct henge_owners *owners_out) {
+    struct three_owners found;
+    prefetch_replicas(lookup->ring, hash);
+    const bool is_found = find_owners(lookup->ring, hash, &found);
+    if (__builtin_expect(is_found && put_owners(lookup, found, owners_out), 1)) {
+        return HENGE_OK;
+    }
+    return lookup->search_all(lookup, hash, TABLE_OWNERS, owners_out);
+}
+
+/* Short loops let the processor overlap more lookups than a single long one would. The search
+ * cannot fail, because the ring is not empty. */
+static void locate_all_group(const struct endpoint_lookup *lookup, const uint64_t *hashes,
+                             size_t count, struct henge_owners *owners_out) {
+    const struct henge_ring *ring = lookup->ring;
+    struct three_owners found[GROUP_HASHES];
+    bool is_found[GROUP_HASHES];
+    for (size_t i = 0; i < count; i++) {
+        prefetch_first_stage(ring, hashes[i], true);
+    }
+    for (size_t i = 0; i < count; i++) {
+        is_found[i] = find_owners(ring, hashes[i], &found[i]);
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (__builtin_expect(!is_found[i] || !put_owners(lookup, found[i], &owners_out[i]), 0)) {
+            (void)lookup->search_all(lookup, hashes[i], TABLE_OWNERS, &owners_out[i]);
+        }
+    }
+}
+
+#endif
