@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/random.h"
 #include "bench/common/report.h"
+#include "bench/ring/fenced_clock.h"
 #include "bench/ring/route_methods.h"
 #include "bench/ring/route_node.h"
 #include "bench/ring/route_placement.h"
@@ -20,18 +21,30 @@ enum {
     KEYS = SAMPLES * SAMPLE_KEYS,
     ROUNDS_MAX = 1000,
     WORKING_SET_BITS = 25,
-    WORK_LINES = 16
+    WORK_LINES = 16,
+    LIBRARIES_MAX = 2,
+    CASES_MAX = 64
 };
 
 enum mode { WARM, DEPENDENT, COLD, MODES_COUNT };
 
 struct options {
     size_t members, down, batch, rounds;
+    const char *libraries[LIBRARIES_MAX];
+    size_t libraries_count;
     bool json;
 };
 
+/* A method, and the tables or the library on which it runs. */
+struct route_case {
+    const struct route_method *method;
+    struct route_tables tables;
+    const char *prefix; /* of its name */
+};
+
 static const char help[] =
-    "usage: henge bench route [--all] [--json] [--members N] [--down N] [--batch N] [--rounds N]\n\n"
+    "usage: henge bench route [--all] [--json] [--members N] [--down N] [--batch N] [--rounds N]\n"
+    "                         [--library PATH]...\n\n"
     "Measures nanoseconds from a 16-byte key to the address of the first live owner of three,\n"
     "compared with Maglev at equal work. --all adds how Maglev places replicas, and the lookup of\n"
     "a single owner with Maglev, jump hash and, in a build with libmemcached, ketama.\n\n"
@@ -41,16 +54,21 @@ static const char help[] =
     "  --down N     how many of them are suspected (none)\n"
     "  --batch N    keys per batch, 1..256 (32)\n"
     "  --rounds N   number of alternating rounds, 1..1000 (15)\n"
+    "  --library PATH\n"
+    "               also measure a follower in this libhenge.so; give it twice to compare two\n"
     "  --help       show this help\n";
 
 static const char legend[] =
     "\n"
     "Every row hashes the key and copies an address. henge's rows also check liveness, and begin\n"
     "and end a read-side critical section for each key or batch.\n\n"
-    "  route, endpoint, locate  the henge_view functions of these names\n"
+    "  route, endpoint, locate, locate_all  the henge_view functions of these names\n"
     "  member        henge_members_by_slot\n"
     "  nearby        locate with HENGE_LOCATE_NEARBY\n"
     "  equal work    like locate: a critical section, the first live owner of three, an endpoint\n"
+    "  3 of Maglev   like locate_all: the flags and endpoints of three owners, from a second table\n"
+    "  native        compiled for the processor, and without the library's hardening\n"
+    "  library N     a follower in the Nth --library, which needs no critical section\n"
     "  Maglev, jump  a single owner, with henge's key hash and a flat array of addresses\n"
     "  ketama        libmemcached's, with MD5; at most 100 members, which is its limit\n"
     "  warm          independent calls, which the processor overlaps\n"
@@ -59,12 +77,14 @@ static const char legend[] =
     "  replica load  the replicas of the busiest member, relative to the mean\n"
     "  moved         the copies that move, relative to those that the new member receives\n";
 
+static struct route_case cases[CASES_MAX];
+static size_t cases_count;
 static struct route_key keys[KEYS];
 static struct henge_address addresses[ROUTE_BATCH_MAX];
 static volatile uint8_t working_set[1 << WORKING_SET_BITS];
 
 static size_t keys_per_call(const struct route_tables *tables, const struct route_method *method) {
-    return method->is_batched ? tables->batch : 1;
+    return (method->flags & METHOD_BATCHED) != 0 ? tables->batch : 1;
 }
 
 static double sample_warm(const struct route_tables *tables, const struct route_method *method,
@@ -99,15 +119,6 @@ static void read_working_set(size_t lines) {
     }
 }
 
-/* Reading the clock waits for earlier instructions, and the fence holds back later ones. */
-static uint64_t fenced_now_ns(void) {
-    const uint64_t now_ns = clock_monotonic_ns();
-#ifdef __x86_64__
-    __asm__ volatile("lfence" : : : "memory");
-#endif
-    return now_ns;
-}
-
 /* Times each call, and subtracts the cost of reading the clock. The keys themselves are cached, as
  * they are after parsing a request. */
 static double sample_cold(const struct route_tables *tables, const struct route_method *method,
@@ -137,11 +148,11 @@ static const struct {
                         [COLD] = {"cold", sample_cold}};
 
 /* The first pass over the keys only replaces what the previous method has left in the caches. */
-static double time_round(const struct route_tables *tables, size_t method, size_t mode) {
+static double time_round(const struct route_case *timed, size_t mode) {
     double samples[SAMPLES];
     for (int pass = 0; pass < 2; pass++) {
         for (size_t i = 0; i < SAMPLES; i++) {
-            samples[i] = modes[mode].sample(tables, &route_methods[method], &keys[i * SAMPLE_KEYS]);
+            samples[i] = modes[mode].sample(&timed->tables, timed->method, &keys[i * SAMPLE_KEYS]);
         }
     }
     struct report_row row = {0};
@@ -149,44 +160,45 @@ static double time_round(const struct route_tables *tables, size_t method, size_
     return row.value;
 }
 
-/* Each pair has the same batch size. */
+/* Compares each case with its reference among the methods of the same library. */
 static void add_references(struct report_row *rows) {
-    static const size_t pairs[][2] = {
-        {METHOD_ENDPOINT, METHOD_MEMBER},        {METHOD_LOCATE, METHOD_LIVE_MAGLEV},
-        {METHOD_ROUTE_MANY, METHOD_LOCATE_MANY}, {METHOD_LOCATE_MANY, METHOD_LIVE_MAGLEV_MANY},
-        {METHOD_NEARBY, METHOD_LOCATE},          {METHOD_NEARBY_MANY, METHOD_LOCATE_MANY}};
-    for (size_t i = 0; i < sizeof(pairs) / sizeof(*pairs); i++) {
-        const size_t method = pairs[i][0], reference = pairs[i][1];
-        rows[method].reference = rows[reference].name;
-        rows[method].reference_value = rows[reference].value;
-        rows[method].ratio = REPORT_TIMES_AS_LONG;
+    for (size_t i = 0; i < cases_count; i++) {
+        const char *reference = cases[i].method->reference;
+        for (size_t k = 0; reference != NULL && k < cases_count; k++) {
+            if (cases[k].tables.library == cases[i].tables.library &&
+                strcmp(cases[k].method->name, reference) == 0) {
+                rows[i].reference = rows[k].name;
+                rows[i].reference_value = rows[k].value;
+                rows[i].ratio = REPORT_TIMES_AS_LONG;
+            }
+        }
     }
 }
 
-static void measure(const struct route_tables *tables, const struct options *options,
+static void measure(const struct options *options,
                     const struct report_row placement[ROUTE_PLACEMENT_ROWS]) {
-    static double results[METHODS_COUNT][ROUNDS_MAX];
-    static char names[MODES_COUNT * METHODS_COUNT][64];
-    static struct report_row rows[MODES_COUNT * METHODS_COUNT + ROUTE_PLACEMENT_ROWS];
-    const size_t methods = tables->ketama != NULL ? METHODS_COUNT : METHOD_KETAMA;
+    static double results[CASES_MAX][ROUNDS_MAX];
+    static char names[MODES_COUNT * CASES_MAX][64];
+    static struct report_row rows[MODES_COUNT * CASES_MAX + ROUTE_PLACEMENT_ROWS];
     size_t count = 0;
     for (size_t mode = 0; mode < MODES_COUNT; mode++) {
         for (size_t round = 0; round < options->rounds; round++) {
-            for (size_t method = 0; method < methods; method++) {
-                results[method][round] = time_round(tables, method, mode);
+            for (size_t i = 0; i < cases_count; i++) {
+                results[i][round] = time_round(&cases[i], mode);
             }
         }
-        for (size_t method = 0; method < methods; method++, count++) {
-            const bool is_capped = method == METHOD_KETAMA && options->members > KETAMA_MEMBERS_MAX;
-            snprintf(names[count], sizeof(names[count]), "%s, %s", route_methods[method].name,
-                     modes[mode].name);
+        for (size_t i = 0; i < cases_count; i++, count++) {
+            const bool is_capped = (cases[i].method->flags & METHOD_NEEDS_KETAMA) != 0 &&
+                                   options->members > KETAMA_MEMBERS_MAX;
+            snprintf(names[count], sizeof(names[count]), "%s%s, %s", cases[i].prefix,
+                     cases[i].method->name, modes[mode].name);
             rows[count] =
                 (struct report_row){.name = names[count],
                                     .n = is_capped ? KETAMA_MEMBERS_MAX : options->members,
                                     .unit = "ns"};
-            report_set_samples(&rows[count], results[method], options->rounds);
+            report_set_samples(&rows[count], results[i], options->rounds);
         }
-        add_references(&rows[count - methods]);
+        add_references(&rows[count - cases_count]);
     }
     memcpy(&rows[count], placement, ROUTE_PLACEMENT_ROWS * sizeof(*rows));
     report_print("route", "members", rows, count + ROUTE_PLACEMENT_ROWS, options->json);
@@ -199,7 +211,7 @@ static bool method_agrees(const struct route_tables *tables, const struct route_
     const size_t step = keys_per_call(tables, method);
     for (size_t i = 0; i < KEYS - KEYS % step; i++) {
         struct henge_address expected;
-        route_methods[METHOD_MEMBER].resolve(tables, &keys[i], &expected);
+        route_node_methods[0].resolve(tables, &keys[i], &expected);
         if (i % step == 0) {
             method->resolve(tables, &keys[i], addresses);
         }
@@ -209,6 +221,60 @@ static bool method_agrees(const struct route_tables *tables, const struct route_
         }
     }
     return true;
+}
+
+/* Adds the methods that can run. Returns false if one gives a wrong result. */
+static bool add_cases(const struct route_method *methods, const struct route_tables *tables,
+                      const char *prefix) {
+    const bool has_locate_all = tables->library == NULL || tables->library->view_locate_all != NULL;
+    const unsigned lacking = (has_locate_all ? 0 : METHOD_NEEDS_LOCATE_ALL) |
+                             (tables->ketama != NULL ? 0 : METHOD_NEEDS_KETAMA);
+    for (const struct route_method *method = methods; method->name != NULL; method++) {
+        if ((method->flags & lacking) != 0) {
+            continue;
+        }
+        if ((method->flags & METHOD_FIRST_UP) != 0 && !method_agrees(tables, method)) {
+            return false;
+        }
+        cases[cases_count++] = (struct route_case){method, *tables, prefix};
+    }
+    return true;
+}
+
+static bool can_run_native_maglev(void) {
+#ifdef __x86_64__
+    return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("bmi2");
+#else
+    return true;
+#endif
+}
+
+static bool add_all_cases(struct route_tables tables, const struct options *options,
+                          struct route_library *libraries) {
+    static const char *const prefixes[LIBRARIES_MAX] = {"library 1: ", "library 2: "};
+    bool is_ready =
+        add_cases(route_node_methods, &tables, "") &&
+        (!can_run_native_maglev() || add_cases(route_native_maglev_methods, &tables, "")) &&
+        add_cases(route_maglev_methods, &tables, "") && add_cases(route_bare_methods, &tables, "");
+    for (size_t i = 0; is_ready && i < options->libraries_count; i++) {
+        tables.library = &libraries[i];
+        is_ready = route_library_open(&libraries[i], options->libraries[i], tables.reader) &&
+                   add_cases(route_library_methods, &tables, prefixes[i]);
+    }
+    return is_ready;
+}
+
+/* With fewer than three members, the missing owners are member 0. */
+static bool fill_maglev_replicas(struct route_tables *tables) {
+    tables->maglev_replicas = calloc(tables->peers.maglev_size, sizeof(*tables->maglev_replicas));
+    for (size_t entry = 0; tables->maglev_replicas != NULL && entry < tables->peers.maglev_size;
+         entry++) {
+        uint32_t owners[ROUTE_REPLICAS];
+        for (size_t i = maglev_owners(&tables->peers, entry, owners); i-- > 0;) {
+            tables->maglev_replicas[entry][i] = (uint16_t)owners[i];
+        }
+    }
+    return tables->maglev_replicas != NULL;
 }
 
 static bool prepare(struct route_tables *tables, size_t members, size_t down) {
@@ -234,12 +300,9 @@ static bool prepare(struct route_tables *tables, size_t members, size_t down) {
     }
     const struct henge_view *view;
     henge_reader_begin(tables->reader, &view);
-    bool is_ready = peers_prepare(&tables->peers, henge_view_ring(view, HENGE_RING_CURRENT));
+    const bool is_ready = peers_prepare(&tables->peers, henge_view_ring(view, HENGE_RING_CURRENT));
     henge_reader_end(tables->reader);
-    for (size_t method = METHOD_ENDPOINT; is_ready && method <= METHOD_LOCATE_MANY; method++) {
-        is_ready = method_agrees(tables, &route_methods[method]);
-    }
-    return is_ready;
+    return is_ready && fill_maglev_replicas(tables);
 }
 
 static const struct report_headline headlines[] = {
@@ -248,6 +311,9 @@ static const struct report_headline headlines[] = {
     {"locate, cold", "  with cold caches", "Maglev"},
     {"locate_many, warm", "The same in batches, per key", "Maglev"},
     {"locate_many, cold", "  with cold caches", "Maglev"},
+    {"nearby, warm", "The owner in the caller's zone", "any owner"},
+    {"locate_all, warm", "All three owners", "Maglev"},
+    {"locate_all_many, warm", "  in batches, per key", "Maglev"},
     {"ring, peak load", "Busiest member, relative to the mean", NULL},
     {"ring, moved by a join", "Moved by a join, relative to the minimum", NULL},
     {0}};
@@ -260,10 +326,30 @@ static const struct label labels[] = {
     {"*, moved by a join", "*, copies moved by a join"},
     {"* in batches", "* in batches"},
     {"live maglev", "Maglev at equal work"},
+    {"native live maglev", "native Maglev at equal work"},
+    {"3 of maglev", "3 of Maglev"},
+    {"native 3 of maglev", "3 of native Maglev"},
     {"maglev", "Maglev"},
     {"jump", "jump hash"},
     {0},
 };
+
+/* Removes each --library PATH from the arguments. Returns false if one is wrong. */
+static bool take_libraries(int *argc, char **argv, struct options *options) {
+    int kept = 1;
+    for (int i = 1; i < *argc; i++) {
+        if (strcmp(argv[i], "--library") != 0) {
+            argv[kept++] = argv[i];
+        } else if (i + 1 < *argc && options->libraries_count < LIBRARIES_MAX) {
+            options->libraries[options->libraries_count++] = argv[++i];
+        } else {
+            fprintf(stderr, "henge bench route: --library takes a path, and may be given twice\n");
+            return false;
+        }
+    }
+    *argc = kept;
+    return true;
+}
 
 int main(int argc, char **argv) {
     struct options options = {.members = 1000, .batch = 32, .rounds = 15};
@@ -272,6 +358,9 @@ int main(int argc, char **argv) {
                                             {"batch", &options.batch, ROUTE_BATCH_MAX},
                                             {"rounds", &options.rounds, ROUNDS_MAX},
                                             {0}};
+    if (!take_libraries(&argc, argv, &options)) {
+        return 2;
+    }
     const int code = report_options(argc, argv, "route", help, numbers, &options.json);
     if (code >= 0) {
         return code;
@@ -283,17 +372,24 @@ int main(int argc, char **argv) {
         return 2;
     }
     struct route_node router;
-    const bool is_open = route_node_open(&router, options.members, options.down);
+    const bool is_open =
+        route_node_open(&router, options.members, options.down) && route_node_use_nearby(&router);
+    struct route_library libraries[LIBRARIES_MAX] = {0};
     struct route_tables tables = {.reader = router.reader, .batch = options.batch};
     struct report_row placement[ROUTE_PLACEMENT_ROWS];
     const bool is_ready = is_open && prepare(&tables, options.members, options.down) &&
+                          add_all_cases(tables, &options, libraries) &&
                           route_placement_measure(&tables.peers, placement);
     if (is_ready) {
         report_pin();
-        measure(&tables, &options, placement);
+        measure(&options, placement);
     } else {
         fprintf(stderr, "henge bench route: cannot prepare %zu members\n", options.members);
     }
+    for (size_t i = 0; i < LIBRARIES_MAX; i++) {
+        route_library_close(&libraries[i]);
+    }
+    free(tables.maglev_replicas);
     peers_release(&tables.peers);
     ketama_destroy(tables.ketama);
     free(tables.addresses);

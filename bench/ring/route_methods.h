@@ -4,7 +4,8 @@
 
 #include "bench/ring/ketama.h"
 #include "bench/ring/lookup_peers.h"
-#include "henge/routing.h"
+#include "bench/ring/route_library.h"
+#include "bench/ring/route_placement.h"
 
 enum { ROUTE_BATCH_MAX = 256 };
 
@@ -14,40 +15,62 @@ struct route_key {
 
 struct route_tables {
     struct henge_reader *reader;
-    size_t batch; /* keys per call of a batched method */
+    const struct route_library *library; /* for route_library_methods */
+    size_t batch;                        /* keys per call of a batched method */
     struct peers peers;
-    struct ketama *ketama;            /* NULL without libmemcached */
-    struct henge_address *addresses;  /* by member, for the other algorithms */
-    struct henge_endpoint *endpoints; /* likewise */
-    _Atomic bool *is_up;              /* likewise */
+    struct ketama *ketama;                       /* NULL without libmemcached */
+    struct henge_address *addresses;             /* by member, for the other algorithms */
+    struct henge_endpoint *endpoints;            /* likewise */
+    _Atomic bool *is_up;                         /* likewise */
+    uint16_t (*maglev_replicas)[ROUTE_REPLICAS]; /* by entry of Maglev's table */
+};
+
+enum route_method_flags {
+    METHOD_BATCHED = 1 << 0,
+    METHOD_FIRST_UP = 1 << 1, /* returns the address of the first of henge's owners that is up */
+    METHOD_NEEDS_LOCATE_ALL = 1 << 2, /* which an older library lacks */
+    METHOD_NEEDS_KETAMA = 1 << 3
 };
 
 struct route_method {
-    const char *name;
+    const char *name; /* NULL after the last of a list */
     /* Resolves one key or one batch. A key without a live owner gets a zeroed address. */
     void (*resolve)(const struct route_tables *tables, const struct route_key *keys,
                     struct henge_address *addresses_out);
-    bool is_batched;
+    unsigned flags;
+    const char *reference; /* the method to compare it with, or NULL */
 };
 
-/* henge's methods come first, and all but the nearby ones give the same answers. */
-enum route_method_id {
-    METHOD_MEMBER,
-    METHOD_ENDPOINT,
-    METHOD_LOCATE,
-    METHOD_ROUTE_MANY,
-    METHOD_LOCATE_MANY,
-    METHOD_NEARBY,
-    METHOD_NEARBY_MANY,
-    METHOD_LIVE_MAGLEV,
-    METHOD_LIVE_MAGLEV_MANY,
-    METHOD_MAGLEV,
-    METHOD_MAGLEV_MANY,
-    METHOD_JUMP,
-    METHOD_KETAMA,
-    METHODS_COUNT
-};
+/* route_henge.c: a node of the linked library, and a follower in a library that was loaded. */
+extern const struct route_method route_node_methods[], route_library_methods[];
+/* route_maglev.c: with the library's compiler flags, and compiled for the processor. */
+extern const struct route_method route_maglev_methods[], route_native_maglev_methods[];
+/* route_bare.c: algorithms that find a single owner, and know nothing of liveness. */
+extern const struct route_method route_bare_methods[];
 
-extern const struct route_method route_methods[METHODS_COUNT];
+static inline uint64_t route_hash(const struct route_key *key) {
+    return henge_ring_hash(key, sizeof(*key));
+}
+
+static inline void maglev_hash_batch(const struct route_tables *tables,
+                                     const struct route_key *keys, uint64_t *hashes_out) {
+    for (size_t i = 0; i < tables->batch; i++) {
+        hashes_out[i] = route_hash(&keys[i]);
+        __builtin_prefetch(&tables->peers.maglev[maglev_entry(&tables->peers, hashes_out[i])]);
+    }
+}
+
+/* The result of a method that finds all owners, after it has written them all to memory. */
+static inline void route_first_up(const struct henge_owners *found,
+                                  struct henge_address *address_out) {
+    __asm__ volatile("" : : "r"(found) : "memory");
+    for (uint32_t i = 0; i < found->owners_count; i++) {
+        if (__builtin_expect((found->owners[i].flags & HENGE_OWNER_UP) != 0, 1)) {
+            *address_out = found->owners[i].endpoint.address;
+            return;
+        }
+    }
+    *address_out = (struct henge_address){0};
+}
 
 #endif

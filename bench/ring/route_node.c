@@ -1,6 +1,7 @@
 /* bench/ring/route_node.c - see route_node.h. */
 #include "bench/ring/route_node.h"
 #include "base/hash.h"
+#include "core/node/gossip_drivers.h"
 #include "core/node/gossip_node.h"
 #include "core/runtime/runtime_internal.h"
 #include "membership/wire/wire.h"
@@ -96,6 +97,24 @@ bool route_node_open(struct route_node *router, size_t members, size_t down) {
         announce(router->node->gossip, i, HENGE_SUSPECT);
     }
     return has_members(router->reader, members, down);
+}
+
+bool route_node_use_nearby(struct route_node *router) {
+    const struct henge_view *view;
+    struct henge_endpoint owner;
+    henge_reader_begin(router->reader, &view);
+    const enum henge_status status = henge_view_locate(view, 0, 3 | HENGE_LOCATE_NEARBY, &owner);
+    henge_reader_end(router->reader);
+    gossip_view_publish_due(router->node->gossip, router->node->gossip->now_ns);
+    return status != HENGE_INVALID;
+}
+
+bool route_node_set_weight(struct route_node *router, unsigned weight) {
+    if (henge_node_set_weight(router->node, weight) != HENGE_OK) {
+        return false;
+    }
+    (void)epoch_poll(router->runtime->epochs);
+    return true;
 }
 
 void route_node_close(struct route_node *router) {

@@ -20,6 +20,10 @@ struct henge_address route_member_address(size_t index);
 /* The members have 100 virtual nodes each and are in three zones. The node is in the zone of member
  * 0. The first `down` are suspected. Returns false on failure. Close the node in either case. */
 bool route_node_open(struct route_node *router, size_t members, size_t down);
+/* Makes a nearby lookup, and lets the node build its table for them. Returns false on failure. */
+bool route_node_use_nearby(struct route_node *router);
+/* Changes the node's weight, and publishes the new ring. Returns false on failure. */
+bool route_node_set_weight(struct route_node *router, unsigned weight);
 void route_node_close(struct route_node *router);
 
 #endif

@@ -119,6 +119,15 @@ Test(commands, of_henge_report_what_is_wrong) {
     daemons_end(directory);
 }
 
+Test(commands, bench_route_reports_a_library_that_it_cannot_use) {
+    static const struct complaint complaints[] = {
+        {"henge bench route --library", 2, "takes a path"},
+        {"henge bench route --members 3 --library $D/missing.so", 1, "takes a libhenge.so"},
+    };
+    expect_all(complaints, sizeof(complaints) / sizeof(complaints[0]));
+    daemons_end(directory);
+}
+
 /* argp wraps a long summary to column 0, which breaks the table. */
 Test(commands, the_command_list_is_not_wrapped) {
     const int code = run("$HENGE_BIN/henge --help | sed -n '/commands:$/,/^$/p'"

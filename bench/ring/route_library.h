@@ -1,0 +1,32 @@
+/* bench/ring/route_library.h - a libhenge.so that is loaded at run time, with a follower of a view
+ * file. This lets one run compare two releases. */
+#ifndef BENCH_RING_ROUTE_LIBRARY_H
+#define BENCH_RING_ROUTE_LIBRARY_H
+
+#include "henge/follower.h"
+#include "henge/routing.h"
+
+struct route_library {
+    struct henge_follower *follower;
+    __typeof__(henge_follower_create) *follower_create;
+    __typeof__(henge_follower_destroy) *follower_destroy;
+    __typeof__(henge_follower_refresh) *follower_refresh;
+    __typeof__(henge_follower_view) *follower_view;
+    __typeof__(henge_ring_hash) *ring_hash;
+    __typeof__(henge_view_endpoint) *view_endpoint;
+    __typeof__(henge_view_locate) *view_locate;
+    __typeof__(henge_view_locate_many) *view_locate_many;
+    __typeof__(henge_view_route) *view_route;
+    __typeof__(henge_view_route_many) *view_route_many;
+    /* NULL before 0.7.0. */
+    __typeof__(henge_view_locate_all) *view_locate_all;
+    __typeof__(henge_view_locate_all_many) *view_locate_all_many;
+};
+
+/* Loads the library at `path`, and gives its follower the reader's view. Prints the reason and
+ * returns false on failure. Close it in either case. */
+bool route_library_open(struct route_library *library, const char *path,
+                        struct henge_reader *reader);
+void route_library_close(struct route_library *library);
+
+#endif
