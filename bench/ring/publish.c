@@ -1,7 +1,7 @@
 /* bench/ring/publish.c - what does it cost to publish a view, with and without nearby lookups?
  *
- * Two nodes take turns, and only the second has made a nearby lookup. Each publishes a view that
- * keeps its ring, and then one with a new ring, and frees the views that they replace.
+ * Of two nodes, only the second has made a nearby lookup. Each publishes views that keep its
+ * ring, and then views with a new ring, and frees the views that they replace.
  *
  * Exit codes: 0 printed, 1 the setup failed, 2 usage. */
 #include "base/assert.h"
@@ -39,19 +39,18 @@ static double publish_us(struct route_node *router, enum change change, size_t r
     return (double)(end_ns - start_ns) / NS_PER_US;
 }
 
+/* The nodes do not alternate, because building a table would evict the other node's caches. */
 static void measure(struct route_node routers[NODES], size_t members, size_t rounds, bool json) {
-    static double samples[NODES][CHANGES][ROUNDS_MAX];
+    static double samples[ROUNDS_MAX];
     struct report_row rows[NODES * CHANGES];
-    for (enum change change = SAME_RING; change < CHANGES; change++) {
-        for (size_t round = 0; round < rounds; round++) {
-            for (size_t node = 0; node < NODES; node++) {
-                samples[node][change][round] = publish_us(&routers[node], change, round);
+    for (size_t node = 0; node < NODES; node++) {
+        for (enum change change = SAME_RING; change < CHANGES; change++) {
+            for (size_t round = 0; round < rounds; round++) {
+                samples[round] = publish_us(&routers[node], change, round);
             }
-        }
-        for (size_t node = 0; node < NODES; node++) {
             struct report_row *row = &rows[node * CHANGES + change];
             *row = (struct report_row){.name = names[node][change], .n = members, .unit = "us"};
-            report_set_samples(row, samples[node][change], rounds);
+            report_set_samples(row, samples, rounds);
         }
     }
     report_print("publish", "members", rows, sizeof(rows) / sizeof(*rows), json);
