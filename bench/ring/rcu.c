@@ -20,7 +20,7 @@
 
 static const char help[] =
     "usage: bench_rcu [--json] [--members N] [--workers N] [--swaps N] [--rounds N]\n\n"
-    "Measures the mean and p99 of a lookup among --members (1000) in --workers (2) threads, for\n"
+    "Measures the mean and p99 of a lookup among --members (1000) in --workers (1) threads, for\n"
     "--rounds (9). While the ring is replaced, the writer pauses for a second divided by --swaps\n"
     "(300) after each swap. liburcu is included after `tools/setup --bench`.\n";
 
@@ -35,7 +35,7 @@ struct worker {
     double mean_ns, p99_ns; /* of the last turn */
 };
 
-static size_t members = 1000, workers_count = 2, swaps_per_s = 300, rounds = 9;
+static size_t members = 1000, workers_count = 1, swaps_per_s = 300, rounds = 9;
 static struct worker workers[WORKERS_MAX];
 static pthread_barrier_t barrier;       /* before and after each turn */
 static const struct rcu_scheme *scheme; /* of this turn; NULL after the last */
