@@ -87,7 +87,11 @@ impl Owners {
         self.slice(self.0.owners_count, self.0.pending_count)
     }
 
-    fn slice(&self, first: u32, count: u32) -> impl Iterator<Item = (Owner, Option<Endpoint>)> + '_ {
+    fn slice(
+        &self,
+        first: u32,
+        count: u32,
+    ) -> impl Iterator<Item = (Owner, Option<Endpoint>)> + '_ {
         self.0.owners[first as usize..][..count as usize].iter().map(|raw| {
             let owner = Owner::new(raw.endpoint.slot as u16, raw.flags as u16);
             (owner, Endpoint::if_found(raw.endpoint))
