@@ -196,7 +196,9 @@ static void commit(struct henge_transfers *transfers, struct change *change, boo
         henge_ring_fingerprint(transfers->rings[HENGE_RING_NEXT])) {
         transfers->fingerprint_ns = transfers->now_ns;
     }
-    transfers->disk.moves += transfers->self->digest_change[HENGE_RING_CURRENT] != 0;
+    if (transfers->self->digest_change[HENGE_RING_CURRENT] != 0) {
+        transfers->disk.moves++;
+    }
     for (enum henge_ring_which which = 0; which <= HENGE_RING_NEXT; which++) {
         for (uint32_t i = 0; i < transfers->peers.count; i++) {
             struct store_peer *peer = transfers->peers.all[i];
