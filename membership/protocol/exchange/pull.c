@@ -1,5 +1,6 @@
 /* pull.c - see pull.h. */
 #include "membership/protocol/exchange/pull.h"
+#include "base/min_max.h"
 #include "base/assert.h"
 #include "membership/protocol/exchange/packed_snapshot.h"
 #include "membership/state/node_state.h"
@@ -214,6 +215,10 @@ static bool send_changes(struct node_state *state, const struct incoming_message
                               true);
 }
 
+/* In a join burst, a seed gets hundreds of requests for its table, and other members one or two.
+ * Only the former is worth a large snapshot. */
+enum { POPULAR_REQUESTS = 4, SMALL_SNAPSHOT_BYTES = 64 * 1024 };
+
 /* The shared snapshot has the ages of DEAD members as of the time it was taken. */
 static bool has_stale_ages(const struct stream_payloads *payloads, const struct node_state *state) {
     const uint64_t made_ns = payloads->shared_until_ns - STREAM_PAYLOAD_SHARED_NS;
@@ -235,6 +240,8 @@ static struct stream_payload *payload_of_answer(struct pulls *pulls, struct node
     stream_payloads_step(payloads, state->now_ns);
     struct stream_payload *shared =
         payloads->shared != NO_SLOT ? payloads->entries[payloads->shared] : NULL;
+    pulls->whole_requests =
+        shared == NULL ? 1 : (uint8_t)min_of(pulls->whole_requests + 1, (int)POPULAR_REQUESTS);
     if (shared != NULL && shared->size > 0 && !has_stale_ages(payloads, state) &&
         send_changes(state, incoming)) {
         shared->references++;
@@ -249,12 +256,19 @@ static struct stream_payload *payload_of_answer(struct pulls *pulls, struct node
     return payload;
 }
 
-/* In a join burst, a snapshot soon lacks more members than RECORDS_DATAGRAMS_MAX datagrams can
- * supply. Its content is then freed, and only its entry is kept until it expires. */
-void pulls_step(struct pulls *pulls, const struct node_state *state) {
+static bool is_worth_keeping(const struct pulls *pulls, const struct node_state *state) {
+    const struct stream_payloads *payloads = &pulls->payloads;
     const uint32_t lacking = state->table.count - pulls->shared_slots;
+    /* In a join burst, it soon lacks more members than datagrams can supply. */
+    return lacking <= RECORDS_DATAGRAMS_MAX * MESSAGE_UPDATES_MAX &&
+           (payloads->entries[payloads->shared]->size <= SMALL_SNAPSHOT_BYTES ||
+            pulls->whole_requests == POPULAR_REQUESTS);
+}
+
+/* The entry of the shared snapshot is kept until it expires, even without its content. */
+void pulls_step(struct pulls *pulls, const struct node_state *state) {
     stream_payloads_step(&pulls->payloads, state->now_ns);
-    if (lacking > RECORDS_DATAGRAMS_MAX * MESSAGE_UPDATES_MAX) {
+    if (pulls->payloads.shared != NO_SLOT && !is_worth_keeping(pulls, state)) {
         stream_payloads_empty_shared(&pulls->payloads);
     }
 }

@@ -48,6 +48,7 @@ struct pulls {
     uint32_t last_request_id;
     struct stream_payloads payloads;
     uint32_t shared_slots;           /* table.count when the shared snapshot was taken */
+    uint8_t whole_requests;          /* since there was last no shared snapshot; saturates */
     uint8_t busy[BUSY_ANSWER_BYTES]; /* a preallocated "busy" reply */
 };
 
