@@ -29,7 +29,8 @@ static uint64_t now_of(const struct live_status *live_status) {
 static void member_fill(const struct henge_view *view, size_t index, struct henge_member *member) {
     const struct view_member *entry = view_member_at(view, index);
     const struct record *record = entry->record;
-    const struct live_status_entry live = live_status_read(view->live_status, entry->slot);
+    const struct live_status_entry live =
+        live_status_read(view->live_status, view_local_slot(view, index));
     uint64_t now = now_of(view->live_status);
     uint64_t seen = live.last_seen_ns;
     bool is_present = live_status_is_of(live.state, record->held_generation);
@@ -45,14 +46,14 @@ static void member_fill(const struct henge_view *view, size_t index, struct heng
         .vnodes = record->vnodes,
         .choices_bytes = record->choices_bytes,
         .choices = record_choices(record),
-        .slot = view->view_slots->shown_slots[index],
+        .slot = entry->shown_slot,
         .role = record_role(record),
         .region = record_region(record),
         .zone = record_zone(record),
         .metadata_count = record->metadata_count,
         .rtt_us = live.rtt_us,
         .last_seen_ms = UINT64_MAX,
-        .is_self = view->view_slots->shown_slots[index] == view->self_slot,
+        .is_self = entry->shown_slot == view->self_slot,
         .record = record,
     };
     if (member->is_self) {

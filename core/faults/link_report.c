@@ -58,9 +58,10 @@ static bool identify_peer(const struct henge_node *node, struct observed_link *l
     if (slot >= view->slots || slot == view->self_slot || view->index_by_slot[slot] == 0) {
         return false;
     }
-    const struct view_member *peer = view_member_at(view, view->index_by_slot[slot] - 1U);
-    /* The live status is indexed by the membership's slot, which need not be the view's. */
-    const struct live_status_entry live = live_status_read(view->live_status, peer->slot);
+    const uint32_t index = view->index_by_slot[slot] - 1U;
+    const struct view_member *peer = view_member_at(view, index);
+    const struct live_status_entry live =
+        live_status_read(view->live_status, view_local_slot(view, index));
     const int status = live_status_is_of(live.state, peer->record->held_generation)
                            ? (int)live_status_status(live.state)
                            : (int)peer->status;

@@ -25,10 +25,10 @@ struct tally {
 
 /* One marker stands for this node's stores: it is exact, and exists even if they are unlisted. */
 static void markers_of(const struct henge_node *node, const struct view_member *member,
-                       struct markers *markers_out) {
+                       bool is_self, struct markers *markers_out) {
     const struct transfer_inputs *inputs = &node->conditions.inputs.transfers;
     record_markers(member->record, markers_out);
-    if (member->slot == 0 && inputs->has_own_store) {
+    if (is_self && inputs->has_own_store) {
         const bool is_blocked = inputs->own_blocker[0] != '\0';
         markers_out->count = 1;
         markers_out->all[0] =
@@ -113,9 +113,8 @@ static struct tally tally_of(const struct henge_node *node) {
     for (uint32_t i = 0; i < view->count; i++) {
         const struct view_member *member = view_member_at(view, i);
         if (member->status < HENGE_DEAD) {
-            markers_of(node, member, &markers);
-            add_member(&tally, member->record, &markers,
-                       is_owner(&used, view->view_slots->shown_slots[i]));
+            markers_of(node, member, member->shown_slot == view->self_slot, &markers);
+            add_member(&tally, member->record, &markers, is_owner(&used, member->shown_slot));
         }
     }
     return tally;

@@ -108,11 +108,11 @@ void gossip_slots_mark_up(struct gossip_node *node, const struct henge_view *vie
         return;
     }
     for (uint32_t index = 0; index < view->count; index++) {
-        const uint32_t shown_slot = view->view_slots->shown_slots[index];
+        const uint32_t shown_slot = view_member_at(view, index)->shown_slot;
         /* A member that waits for a view is down. The others' states are already current. */
         if (ring_slot_state(node->live_status->up, shown_slot) == SLOT_DOWN) {
             live_status_up_set(node->live_status, shown_slot,
-                               gossip_node_slot_state(node, view_member_at(view, index)->slot));
+                               gossip_node_slot_state(node, view_local_slot(view, index)));
         }
     }
     node->has_unshown = false;

@@ -48,8 +48,8 @@ void node_topology_set_run_epoch(struct henge_node *node, uint64_t epoch) {
 }
 
 bool node_suspicion_is_firm(const struct henge_view *view, size_t index) {
-    const struct view_member *member = view_member_at(view, index);
-    return live_status_is_firm(view->live_status, member->slot, member->record->held_generation);
+    return live_status_is_firm(view->live_status, view_local_slot(view, index),
+                               view_member_at(view, index)->record->held_generation);
 }
 
 const struct installed_ring *view_installed_ring(const struct henge_view *view) {

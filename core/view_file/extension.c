@@ -23,7 +23,7 @@ size_t view_extension_capacity(const struct henge_view *view) {
 static bool encode_reachability(const struct henge_view *view, struct bytes_writer *writer) {
     bool has_unreachable = false;
     for (size_t i = 0; i < view->count; i++) {
-        const uint16_t slot = view->view_slots->shown_slots[i];
+        const uint16_t slot = view_member_at(view, i)->shown_slot;
         const enum slot_state state = ring_slot_state(view->live_status->up, slot);
         const bool is_unreachable = (state & SLOT_UNREACHABLE) != 0;
         if (is_unreachable || state == SLOT_ONLY_SUSPECTED) {

@@ -69,7 +69,7 @@ static bool encode_members(struct view_image *image, const struct henge_view *vi
     struct bytes_writer writer = section_begin(image, SECTION_MEMBERS);
     for (size_t i = 0; i < view->count; i++) {
         const struct record *record = view_member_at(view, i)->record;
-        bytes_put_u16(&writer, view->view_slots->shown_slots[i]);
+        bytes_put_u16(&writer, view_member_at(view, i)->shown_slot);
         bytes_put_u64(&writer, record->held_generation);
         bytes_put(&writer, record->encoded, record->encoded_bytes);
     }
@@ -126,9 +126,8 @@ static enum henge_status encode_sections(struct view_image *image, const struct 
 static void encode_member_state(const struct henge_view *view, size_t index,
                                 struct bytes_writer *writer) {
     const struct view_member *member = view_member_at(view, index);
-    const enum slot_state routing =
-        ring_slot_state(view->live_status->up, view->view_slots->shown_slots[index]);
-    const uint64_t live = live_status_read(view->live_status, member->slot).state;
+    const enum slot_state routing = ring_slot_state(view->live_status->up, member->shown_slot);
+    const uint64_t live = live_status_read(view->live_status, view_local_slot(view, index)).state;
     /* If the member has restarted since this view, the view's address for it is not up. */
     const bool is_current = live_status_is_of(live, member->record->held_generation);
     bytes_put_u8(writer, !is_current || (routing & RING_SLOT_ALIVE_MASK) == 0 ? VIEW_FILE_DOWN

@@ -13,10 +13,10 @@ static size_t slots_bytes(uint32_t slots, uint32_t members) {
 static enum henge_status decode_member(struct record_store *store, struct bytes_reader *reader,
                                        struct view_member *member) {
     struct record_fields fields;
-    member->slot = bytes_get_u16(reader);
+    member->shown_slot = bytes_get_u16(reader);
     const uint64_t generation = bytes_get_u64(reader);
     const uint8_t *encoded = reader->at;
-    if (!record_decode(reader, &fields) || member->slot >= VIEW_FILE_SLOTS_MAX) {
+    if (!record_decode(reader, &fields) || member->shown_slot >= VIEW_FILE_SLOTS_MAX) {
         return HENGE_CORRUPT;
     }
     struct record *record =
@@ -29,12 +29,12 @@ static enum henge_status decode_member(struct record_store *store, struct bytes_
     return member->record != NULL ? HENGE_OK : HENGE_NO_MEMORY;
 }
 
-/* Makes the members' slots their shown slots, which must be distinct. */
+/* The shown slots must be distinct. A member's index serves as its local slot. */
 static enum henge_status index_members(struct memory *memory, struct view_section *section) {
     const uint32_t count = section->members_count;
     uint32_t end = 0;
     for (uint32_t i = 0; i < count; i++) {
-        end = max_of(end, section->members[i].slot + 1U);
+        end = max_of(end, section->members[i].shown_slot + 1U);
     }
     struct view_slots *slots =
         memory_alloc_zeroed(memory, slots_bytes(end, count), HENGE_MEMORY_MEMBER);
@@ -44,15 +44,14 @@ static enum henge_status index_members(struct memory *memory, struct view_sectio
     section->slots = slots;
     slots->slots = end;
     slots->count = count;
-    slots->shown_slots = slots->index_by_slot + end;
+    slots->local_slots = slots->index_by_slot + end;
     for (uint32_t i = 0; i < count; i++) {
         struct view_member *member = &section->members[i];
-        if (slots->index_by_slot[member->slot] != 0) {
+        if (slots->index_by_slot[member->shown_slot] != 0) {
             return HENGE_CORRUPT;
         }
-        slots->index_by_slot[member->slot] = (uint16_t)(i + 1);
-        slots->shown_slots[i] = member->slot;
-        member->slot = (uint16_t)i;
+        slots->index_by_slot[member->shown_slot] = (uint16_t)(i + 1);
+        slots->local_slots[i] = (uint16_t)i;
     }
     return HENGE_OK;
 }

@@ -160,7 +160,7 @@ static bool add_state(struct view_snapshot *snapshot, const uint8_t *state) {
         }
         live_status_set(&snapshot->live_status, i, status,
                         view_member_at(view, i)->record->held_generation, version);
-        live_status_up_set(&snapshot->live_status, view->view_slots->shown_slots[i],
+        live_status_up_set(&snapshot->live_status, view_member_at(view, i)->shown_slot,
                            routing[liveness]);
     }
     return true;

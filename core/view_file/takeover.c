@@ -10,7 +10,7 @@ static const char *name_at(const struct henge_view *view, uint32_t index) {
 enum missing { MISSING_NONE, MISSING_ROUTERS, MISSING_NON_OWNERS, MISSING_OWNERS };
 
 static enum missing classify(const struct henge_view *old, uint32_t index) {
-    const uint32_t slot = old->view_slots->shown_slots[index];
+    const uint32_t slot = view_member_at(old, index)->shown_slot;
     if (henge_ring_name(old->ring->ring, slot) != NULL) {
         return MISSING_OWNERS;
     }
@@ -33,7 +33,7 @@ static enum missing find_missing(const struct henge_view *old, const struct heng
         while (at < own->count && strcmp(name_at(own, at), name_at(old, i)) < 0) {
             at++;
         }
-        const uint32_t slot = old->view_slots->shown_slots[i];
+        const uint32_t slot = view_member_at(old, i)->shown_slot;
         const bool is_known = at < own->count && strcmp(name_at(own, at), name_at(old, i)) == 0;
         if (!is_known && ring_slot_is_up(old->live_status->up, slot)) {
             const enum missing kind = classify(old, i);

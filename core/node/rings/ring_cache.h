@@ -48,10 +48,18 @@ enum { RING_CACHE_UNUSED_MAX = 32, RING_CACHE_NEWEST = 16 };
 enum { RING_CACHE_NODES_PER_VOTE = 100 };
 #define RING_CACHE_UNUSED_KEPT_NS (5 * NS_PER_S)
 
+/* See core/node/views/view_parts.h. */
+struct view_part_table {
+    struct view_part **chains;
+    uint32_t chains_count; /* a power of two, or 0 */
+    uint32_t count;
+};
+
 struct ring_cache {
     struct memory *memory;
     struct names slots;
     struct endpoint_table *endpoints; /* held by a view, newest first */
+    struct view_part_table view_parts;
     struct view_topology *topologies; /* held by a node or a view, newest first */
     struct ring_table *tables;        /* held by a node */
     struct ring_table *unused;        /* free list, most recently released first */

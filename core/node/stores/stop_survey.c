@@ -270,9 +270,9 @@ bool stop_survey_take(struct stop_survey *survey, const struct henge_view *view,
     (void)visit_ring_members(view, survey->members);
     for (uint32_t i = 0; i < view->count; i++) {
         const struct view_member *entry = view_member_at(view, i);
-        survey_member(survey, entry, view->view_slots->shown_slots[i]);
+        survey_member(survey, entry, view_member_at(view, i)->shown_slot);
         if (entry->status != HENGE_LEFT) {
-            survey_stores(survey, &survey->members[view->view_slots->shown_slots[i]]);
+            survey_stores(survey, &survey->members[view_member_at(view, i)->shown_slot]);
         }
     }
     for (int ring = VIEW_RINGS_MAX - 1; ring >= 0; ring--) {

@@ -11,8 +11,19 @@ static size_t parts_bytes(uint32_t slots) {
            sizeof(struct live_status_part *);
 }
 
+static size_t contacts_index(uint32_t slot) {
+    return slot % LIVE_STATUS_PART_SLOTS / LIVE_STATUS_CONTACT_SLOTS;
+}
+
+/* The part may be NULL. Acquire: pairs with the release in contacts_hold. */
+static struct live_contacts *contacts_of(const struct live_status_part *part, uint32_t slot) {
+    return part != NULL
+               ? atomic_load_explicit(&part->contacts[contacts_index(slot)], memory_order_acquire)
+               : NULL;
+}
+
 bool live_status_init(struct live_status *live_status, struct memory *memory, uint32_t slots) {
-    *live_status = (struct live_status){.slots = slots};
+    *live_status = (struct live_status){.memory = memory, .slots = slots};
     live_status->parts = memory_alloc_zeroed(memory, parts_bytes(slots), HENGE_MEMORY_MEMBER);
     return live_status->parts != NULL;
 }
@@ -22,6 +33,11 @@ void live_status_deinit(struct live_status *live_status, struct memory *memory) 
          slot += LIVE_STATUS_PART_SLOTS) {
         struct live_status_part *part = atomic_load_explicit(
             &live_status->parts[slot / LIVE_STATUS_PART_SLOTS], memory_order_relaxed);
+        for (uint32_t i = 0; part != NULL && i < LIVE_STATUS_PART_SLOTS;
+             i += LIVE_STATUS_CONTACT_SLOTS) {
+            memory_release(memory, contacts_of(part, i), sizeof(struct live_contacts),
+                           HENGE_MEMORY_MEMBER);
+        }
         memory_release(memory, part, sizeof(*part), HENGE_MEMORY_MEMBER);
     }
     memory_release(memory, (void *)live_status->parts, parts_bytes(live_status->slots),
@@ -83,38 +99,48 @@ void live_status_up_set(struct live_status *live_status, uint32_t number, enum s
     }
 }
 
-static void contact_set(struct live_status *live_status, uint32_t slot, uint64_t seen_ns,
-                        bool has_rtt, uint32_t rtt_us) {
+/* Returns NULL if the slot has no storage, or if out of memory. */
+static struct live_contacts *contacts_hold(struct live_status *live_status, uint32_t slot) {
     struct live_status_part *part = part_of(live_status, slot);
-    if (part == NULL) {
-        return;
+    struct live_contacts *contacts = contacts_of(part, slot);
+    if (part != NULL && contacts == NULL) {
+        contacts = memory_alloc_zeroed(live_status->memory, sizeof(*contacts), HENGE_MEMORY_MEMBER);
+        atomic_store_explicit(&part->contacts[contacts_index(slot)], contacts,
+                              memory_order_release);
     }
-    atomic_store_explicit(&part->last_seen_ns[slot % LIVE_STATUS_PART_SLOTS], seen_ns,
-                          memory_order_relaxed);
-    if (has_rtt) {
-        atomic_store_explicit(&part->rtt_us[slot % LIVE_STATUS_PART_SLOTS], rtt_us,
-                              memory_order_relaxed);
-    }
+    return contacts;
 }
 
 void live_status_contact(struct live_status *live_status, uint32_t slot, uint64_t now_ns,
                          uint32_t rtt_us) {
-    contact_set(live_status, slot, now_ns, rtt_us != 0, rtt_us);
+    struct live_contacts *contacts = contacts_hold(live_status, slot);
+    const uint32_t at = slot % LIVE_STATUS_CONTACT_SLOTS;
+    if (contacts == NULL) {
+        return;
+    }
+    atomic_store_explicit(&contacts->last_seen_ns[at], now_ns, memory_order_relaxed);
+    if (rtt_us != 0) {
+        atomic_store_explicit(&contacts->rtt_us[at], rtt_us, memory_order_relaxed);
+    }
 }
 
 void live_status_contact_prefetch(const struct live_status *live_status, uint32_t slot,
                                   bool is_second_stage) {
     const struct live_status_part *part = is_second_stage ? part_of(live_status, slot) : NULL;
     if (part != NULL) {
-        prefetch_bytes((const void *)&part->last_seen_ns[slot % LIVE_STATUS_PART_SLOTS], 1);
-        prefetch_bytes((const void *)&part->rtt_us[slot % LIVE_STATUS_PART_SLOTS], 1);
+        prefetch_bytes((const void *)&part->contacts[contacts_index(slot)], 1);
     } else if (slot < live_status->slots) {
         prefetch_bytes((const void *)&live_status->parts[slot / LIVE_STATUS_PART_SLOTS], 1);
     }
 }
 
 void live_status_contact_reset(struct live_status *live_status, uint32_t slot) {
-    contact_set(live_status, slot, 0, true, 0);
+    struct live_contacts *contacts = contacts_of(part_of(live_status, slot), slot);
+    const uint32_t at = slot % LIVE_STATUS_CONTACT_SLOTS;
+    if (contacts != NULL) {
+        atomic_store_explicit(&contacts->last_seen_ns[at], 0, memory_order_relaxed);
+        atomic_store_explicit(&contacts->rtt_us[at], 0, memory_order_relaxed);
+    }
 }
 
 struct live_status_entry live_status_read(const struct live_status *live_status, uint32_t slot) {
@@ -122,10 +148,15 @@ struct live_status_entry live_status_read(const struct live_status *live_status,
     if (part == NULL) {
         return (struct live_status_entry){0};
     }
-    const uint32_t at = slot % LIVE_STATUS_PART_SLOTS;
-    return (struct live_status_entry){
-        .state = atomic_load_explicit(&part->state[at], memory_order_relaxed),
-        .last_seen_ns = atomic_load_explicit(&part->last_seen_ns[at], memory_order_relaxed),
-        .rtt_us = atomic_load_explicit(&part->rtt_us[at], memory_order_relaxed),
-    };
+    struct live_status_entry entry = {
+        .state = atomic_load_explicit(&part->state[slot % LIVE_STATUS_PART_SLOTS],
+                                      memory_order_relaxed)};
+    const struct live_contacts *contacts = contacts_of(part, slot);
+    const uint32_t at = slot % LIVE_STATUS_CONTACT_SLOTS;
+    if (contacts != NULL) {
+        entry.last_seen_ns =
+            atomic_load_explicit(&contacts->last_seen_ns[at], memory_order_relaxed);
+        entry.rtt_us = atomic_load_explicit(&contacts->rtt_us[at], memory_order_relaxed);
+    }
+    return entry;
 }

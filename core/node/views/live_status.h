@@ -21,18 +21,25 @@
 
 struct runtime_clock;
 
-enum { LIVE_STATUS_PART_SLOTS = 256 };
+enum { LIVE_STATUS_PART_SLOTS = 256, LIVE_STATUS_CONTACT_SLOTS = 16 };
+
+/* Allocated at the first contact with one of these members. A node has about two contacts per
+ * period, so in a large cluster that can be hours away. */
+struct live_contacts {
+    _Atomic uint64_t last_seen_ns[LIVE_STATUS_CONTACT_SLOTS]; /* monotonic, 0 = never */
+    _Atomic uint32_t rtt_us[LIVE_STATUS_CONTACT_SLOTS];       /* 0 = not measured */
+};
 
 struct live_status_part {
     /* See live_status_status and the functions after it. */
     _Atomic uint64_t state[LIVE_STATUS_PART_SLOTS];
-    _Atomic uint64_t last_seen_ns[LIVE_STATUS_PART_SLOTS]; /* monotonic, 0 = never */
-    _Atomic uint32_t rtt_us[LIVE_STATUS_PART_SLOTS];       /* 0 = not measured */
+    _Atomic(struct live_contacts *) contacts[LIVE_STATUS_PART_SLOTS / LIVE_STATUS_CONTACT_SLOTS];
 };
 
 struct live_status {
     _Atomic uint8_t *up; /* see ring_slot_state; down unless ALIVE at the newest view's address */
     _Atomic(struct live_status_part *) *parts;
+    struct memory *memory;             /* for the contacts */
     uint32_t slots;                    /* the maximum number */
     const struct runtime_clock *clock; /* for last_seen_ns; NULL: the system's monotonic clock */
 
@@ -71,7 +78,8 @@ void live_status_set(struct live_status *live_status, uint32_t slot, uint8_t sta
 void live_status_set_firm(struct live_status *live_status, uint32_t slot);
 /* Gossip thread. `number`: the slot in rings, or HENGE_NO_SLOT. */
 void live_status_up_set(struct live_status *live_status, uint32_t number, enum slot_state state);
-/* Detector thread. An rtt_us of 0 keeps the previous measurement. */
+/* Detector thread. An rtt_us of 0 keeps the previous measurement. If out of memory, the contact is
+ * not recorded. */
 void live_status_contact(struct live_status *live_status, uint32_t slot, uint64_t now_ns,
                          uint32_t rtt_us);
 /* Detector thread. Prefetches what live_status_contact writes, in two stages (base/prefetch.h). */

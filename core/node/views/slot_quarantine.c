@@ -56,7 +56,7 @@ static bool view_references(const struct henge_view *view, const struct slot_map
     const struct view_member *member = view_member_in_slot(view, shown);
     /* A member that returns gets its old shown slot, but a new local one. */
     if (member != NULL) {
-        return member->slot == slot;
+        return view_local_slot(view, view->index_by_slot[shown] - 1U) == slot;
     }
     bool is_in_ring = shared_rings_have_slot(view->ring, view->ring_next, shown);
     for (size_t i = 0; i < HENGE_RING_ROLES_MAX; i++) {
@@ -128,7 +128,7 @@ void slot_quarantine_release(struct slot_quarantine *quarantine, const struct vi
 static void verify_view(const struct henge_view *view, const struct slot_map *map) {
     for (uint32_t i = 0; view != NULL && i < view->count; i++) {
         const struct view_member *member = view_member_at(view, i);
-        const uint32_t shown = slot_map_shown(map, member->slot);
+        const uint32_t shown = slot_map_shown(map, view_local_slot(view, i));
         ASSERT(view_member_in_slot(view, shown) == member);
         ASSERT(map->names->all[shown].hash == member->record->name_hash);
     }

@@ -20,13 +20,13 @@ struct view_set;
 struct view_member {
     struct record *record; /* one reference */
     uint32_t version;
-    uint16_t slot; /* node-local */
+    uint16_t shown_slot;
     uint8_t status;
     bool is_evicted; /* LEFT by an operator's decision */
 };
 
-/* A view stores its members in chunks, and views share unchanged chunks. A change to one member in
- * ten thousand therefore copies one chunk instead of the whole view. */
+/* A view stores its members in parts, and all views of a thread share equal ones (view_parts.h). A
+ * change to one member in ten thousand therefore copies one part, for all nodes together. */
 enum { VIEW_PART_MEMBERS = 64 };
 
 /* Maps between slots and members. Consecutive views share it until the set of members changes. */
@@ -34,7 +34,7 @@ struct view_slots {
     uint32_t references; /* gossip thread */
     uint32_t slots;      /* length of index_by_slot */
     uint32_t count;
-    uint16_t *shown_slots;    /* by index */
+    uint16_t *local_slots;    /* by index */
     uint16_t index_by_slot[]; /* shown slot -> index of the member + 1; 0 = absent */
 };
 
@@ -62,12 +62,17 @@ struct henge_view {
     uint32_t slots;                /* copied from view_slots, to save an indirection */
     const uint16_t *index_by_slot; /* likewise */
     struct view_slots *view_slots;
-    struct view_member *parts[]; /* members, ordered by name */
+    const struct view_member *parts[]; /* members, ordered by name */
 };
 
 static inline const struct view_member *view_member_at(const struct henge_view *view,
                                                        size_t index) {
     return &view->parts[index / VIEW_PART_MEMBERS][index % VIEW_PART_MEMBERS];
+}
+
+/* Returns the member's slot in the node's table and in its live status. */
+static inline uint32_t view_local_slot(const struct henge_view *view, size_t index) {
+    return view->view_slots->local_slots[index];
 }
 
 /* Returns the member in a shown slot, or NULL. The slot may be HENGE_NO_SLOT. */

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/prefetch.h"
 #include "core/node/views/view_endpoints.h"
+#include "core/node/views/view_parts.h"
 #include "core/node/views/view_nearby.h"
 #include "membership/rules/limits.h"
 #include "membership/state/table.h"
@@ -27,10 +28,6 @@ static uint32_t part_members(const struct henge_view *view, uint32_t part) {
     return left < VIEW_PART_MEMBERS ? left : VIEW_PART_MEMBERS;
 }
 
-static size_t part_bytes(const struct henge_view *view, uint32_t part) {
-    return part_members(view, part) * sizeof(struct view_member);
-}
-
 static size_t view_bytes(uint32_t members) {
     return sizeof(struct henge_view) + parts_of(members) * sizeof(struct view_member *);
 }
@@ -39,41 +36,23 @@ static size_t slots_bytes(uint32_t slots, uint32_t members) {
     return sizeof(struct view_slots) + ((size_t)slots + members) * sizeof(uint16_t);
 }
 
-static bool has_part(const struct henge_view *other, const struct henge_view *view, uint32_t part) {
-    return other != NULL && other != view && other->count == view->count &&
-           other->parts[part] == view->parts[part];
-}
-
-/* A node has few views, so they are simply compared. A reference count in each chunk would cost a
- * cache miss per chunk and change. */
-static bool is_shared(const struct view_siblings *siblings, const struct henge_view *view,
-                      uint32_t part) {
-    bool is_found = has_part(siblings->current, view, part);
-    for (uint32_t i = 0; i < siblings->retired_count && !is_found; i++) {
-        is_found = has_part(siblings->retired[i], view, part);
+/* Replaces a part of the view. Returns false, with no effect, if out of memory. */
+static bool part_set(const struct view_pools *pools, struct henge_view *view, uint32_t part,
+                     const struct view_member *members) {
+    const struct view_member *shared =
+        view_part_get(pools->ring_cache, members, part_members(view, part));
+    if (shared != NULL) {
+        view_part_release(pools->ring_cache, pools->store, view->parts[part]);
+        view->parts[part] = shared;
     }
-    return is_found;
-}
-
-static void part_release(const struct view_pools *pools, const struct henge_view *view,
-                         uint32_t part, const struct view_siblings *siblings) {
-    struct view_member *members = view->parts[part];
-    if (members == NULL || is_shared(siblings, view, part)) {
-        return;
-    }
-    const uint32_t count = part_members(view, part);
-    for (uint32_t i = 0; i < count; i++) {
-        record_release(pools->store, members[i].record);
-    }
-    memory_release(pools->memory, members, part_bytes(view, part), HENGE_MEMORY_MEMBER);
+    return shared != NULL;
 }
 
 /* Frees a view that holds no rings. It may be only partly built. */
-static void view_free(const struct view_pools *pools, struct henge_view *view,
-                      const struct view_siblings *siblings) {
+static void view_free(const struct view_pools *pools, struct henge_view *view) {
     struct view_slots *slots = view->view_slots;
     for (uint32_t i = 0; i < parts_of(view->count); i++) {
-        part_release(pools, view, i, siblings);
+        view_part_release(pools->ring_cache, pools->store, view->parts[i]);
     }
     if (slots != NULL && --slots->references == 0) {
         memory_release(pools->memory, slots, slots_bytes(slots->slots, slots->count),
@@ -82,72 +61,60 @@ static void view_free(const struct view_pools *pools, struct henge_view *view,
     memory_release(pools->memory, view, view_bytes(view->count), HENGE_MEMORY_MEMBER);
 }
 
-/* Takes a reference to the member's record. */
 static struct view_member shown(const struct view_source *source, uint32_t slot) {
     const struct member *member = membership_member(source->membership, slot);
     const bool is_evicted =
         member->status == HENGE_LEFT && membership_is_evicted(source->membership, slot);
-    record_retain(member->record);
     return (struct view_member){.record = member->record,
                                 .version = member->version,
-                                .slot = (uint16_t)slot,
+                                .shown_slot = (uint16_t)slot_map_shown(source->slots, slot),
                                 .status = member->status,
                                 .is_evicted = is_evicted};
 }
 
 /* Incremental builds, which apply when every changed slot still holds the same member. */
 
-/* Gives the view a private copy of a shared chunk. Returns false if out of memory. */
-static bool part_copy(const struct view_source *source, struct henge_view *view, uint32_t part) {
-    struct view_member *own =
-        memory_alloc(source->pools->memory, part_bytes(view, part), HENGE_MEMORY_MEMBER);
-    if (own == NULL) {
-        return false;
-    }
-    view->parts[part] = memcpy(own, view->parts[part], part_bytes(view, part));
-    for (uint32_t i = 0; i < part_members(view, part); i++) {
-        record_retain(own[i].record);
-    }
-    return true;
-}
-
-static bool member_renew(const struct view_source *source, struct henge_view *view,
-                         const struct henge_view *before, uint32_t slot) {
-    const uint32_t shown_slot = slot_map_shown(source->slots, slot);
-    const uint32_t index = view->index_by_slot[shown_slot] - 1U;
-    const uint32_t part = index / VIEW_PART_MEMBERS;
-    if (has_part(before, view, part) && !part_copy(source, view, part)) {
-        return false;
-    }
-    struct view_member *member = &view->parts[part][index % VIEW_PART_MEMBERS];
-    ASSERT(member->slot == slot);
-    view->endpoints_digest -= endpoint_digest_term(member->record, shown_slot);
-    record_release(source->pools->store, member->record);
-    *member = shown(source, slot);
-    view->endpoints_digest += endpoint_digest_term(member->record, shown_slot);
-    return true;
-}
-
 /* A member that has left may since have turned out to be evicted. */
-static bool is_outdated(const struct view_source *source, const struct view_member *entry) {
-    const struct member *member = membership_member(source->membership, entry->slot);
+static bool is_outdated(const struct member *member, const struct view_member *entry) {
     return member->record != entry->record || member->version != entry->version ||
            member->status != entry->status || member->status == HENGE_LEFT;
 }
 
-static bool members_renew(const struct view_source *source, struct henge_view *view,
-                          const struct henge_view *before, const struct view_changes *changes) {
+/* Brings `count` members up to date, which must be in one part. Returns false if out of memory. */
+static bool members_renew(const struct view_source *source, struct henge_view *view, uint32_t first,
+                          uint32_t count) {
+    const uint32_t part = first / VIEW_PART_MEMBERS;
+    struct view_member members[VIEW_PART_MEMBERS];
+    bool has_changed = false;
+    memcpy(members, view->parts[part], part_members(view, part) * sizeof(*members));
+    for (uint32_t index = first; index < first + count; index++) {
+        const uint32_t slot = view_local_slot(view, index);
+        struct view_member *entry = &members[index % VIEW_PART_MEMBERS];
+        if (is_outdated(membership_member(source->membership, slot), entry)) {
+            view->endpoints_digest -= endpoint_digest_term(entry->record, entry->shown_slot);
+            *entry = shown(source, slot);
+            view->endpoints_digest += endpoint_digest_term(entry->record, entry->shown_slot);
+            has_changed = true;
+        }
+    }
+    return !has_changed || part_set(source->pools, view, part, members);
+}
+
+static bool changes_apply(const struct view_source *source, struct henge_view *view,
+                          const struct view_changes *changes) {
     bool has_memory = true;
     if (changes->extent == VIEW_CHANGES_MANY) {
-        for (uint32_t index = 0; has_memory && index < before->count; index++) {
-            const struct view_member *entry = view_member_at(before, index);
+        for (uint32_t part = 0; has_memory && part < parts_of(view->count); part++) {
             has_memory =
-                !is_outdated(source, entry) || member_renew(source, view, before, entry->slot);
+                members_renew(source, view, part * VIEW_PART_MEMBERS, part_members(view, part));
         }
         return has_memory;
     }
     for (uint32_t i = 0; has_memory && i < changes->count; i++) {
-        has_memory = member_renew(source, view, before, changes->slots[i]);
+        const uint32_t shown_slot = slot_map_shown(source->slots, changes->slots[i]);
+        const uint32_t index = view->index_by_slot[shown_slot] - 1U;
+        ASSERT(view_local_slot(view, index) == changes->slots[i]);
+        has_memory = members_renew(source, view, index, 1);
     }
     return has_memory;
 }
@@ -166,9 +133,11 @@ static struct henge_view *view_renewed(const struct view_source *source,
     view->view_slots->references++;
     view->slots = before->slots;
     view->index_by_slot = before->index_by_slot;
-    memcpy(view->parts, before->parts, parts_of(view->count) * sizeof(*view->parts));
-    if (!members_renew(source, view, before, changes)) {
-        view_free(source->pools, view, &(struct view_siblings){.current = before});
+    for (uint32_t i = 0; i < parts_of(view->count); i++) {
+        view->parts[i] = view_part_retain(before->parts[i]);
+    }
+    if (!changes_apply(source, view, changes)) {
+        view_free(source->pools, view);
         return NULL;
     }
     return view;
@@ -190,7 +159,7 @@ static void measure(const struct view_source *source, uint32_t *count_out, uint3
     }
 }
 
-/* Allocates a view and all its chunks, which are left empty. */
+/* Allocates a view that has no parts yet. */
 static struct henge_view *view_allocate(const struct view_source *source) {
     uint32_t count, slots;
     measure(source, &count, &slots);
@@ -203,32 +172,27 @@ static struct henge_view *view_allocate(const struct view_source *source) {
     view->slots = slots;
     view->view_slots =
         memory_alloc_zeroed(source->pools->memory, slots_bytes(slots, count), HENGE_MEMORY_MEMBER);
-    bool is_good = view->view_slots != NULL;
-    for (uint32_t i = 0; is_good && i < parts_of(count); i++) {
-        view->parts[i] =
-            memory_alloc_zeroed(source->pools->memory, part_bytes(view, i), HENGE_MEMORY_MEMBER);
-        is_good = view->parts[i] != NULL;
-    }
-    if (view->view_slots != NULL) {
-        *view->view_slots = (struct view_slots){.references = 1, .slots = slots, .count = count};
-        view->view_slots->shown_slots = view->view_slots->index_by_slot + slots;
-        view->index_by_slot = view->view_slots->index_by_slot;
-    }
-    if (!is_good) {
-        view_free(source->pools, view, &(struct view_siblings){0});
+    if (view->view_slots == NULL) {
+        view_free(source->pools, view);
         return NULL;
     }
+    *view->view_slots = (struct view_slots){.references = 1, .slots = slots, .count = count};
+    view->view_slots->local_slots = view->view_slots->index_by_slot + slots;
+    view->index_by_slot = view->view_slots->index_by_slot;
     return view;
 }
 
-static void member_put(const struct view_source *source, struct henge_view *view, uint32_t index,
-                       uint32_t slot) {
-    const uint16_t shown_slot = (uint16_t)slot_map_shown(source->slots, slot);
+/* Collects the members of a part in `members`, and adds the part with the last one. Returns false
+ * if out of memory. */
+static bool member_put(const struct view_source *source, struct henge_view *view, uint32_t index,
+                       uint32_t slot, struct view_member members[VIEW_PART_MEMBERS]) {
     const struct view_member member = shown(source, slot);
-    view->parts[index / VIEW_PART_MEMBERS][index % VIEW_PART_MEMBERS] = member;
-    view->endpoints_digest += endpoint_digest_term(member.record, shown_slot);
-    view->view_slots->shown_slots[index] = shown_slot;
-    view->view_slots->index_by_slot[shown_slot] = (uint16_t)(index + 1);
+    const uint32_t part = index / VIEW_PART_MEMBERS, at = index % VIEW_PART_MEMBERS;
+    members[at] = member;
+    view->endpoints_digest += endpoint_digest_term(member.record, member.shown_slot);
+    view->view_slots->local_slots[index] = (uint16_t)slot;
+    view->view_slots->index_by_slot[member.shown_slot] = (uint16_t)(index + 1);
+    return at + 1 < part_members(view, part) || part_set(source->pools, view, part, members);
 }
 
 /* The sorted records form a linked list, so each one would be a cache miss that delays the next.
@@ -256,14 +220,19 @@ static struct henge_view *view_from_scratch(const struct view_source *source,
         return NULL;
     }
     const struct list_link *head = record_store_in_order(source->pools->store);
+    struct view_member members[VIEW_PART_MEMBERS];
     uint32_t index = 0;
     for (const struct list_link *link = head->next; index < view->count; link = link->next) {
         ASSERT(link != head);
         const uint32_t slot =
             membership_find_record(source->membership, LIST_ITEM(link, struct record, order));
-        if (slot != NO_SLOT) {
-            prefetch_following(source, before, slot);
-            member_put(source, view, index++, slot);
+        if (slot == NO_SLOT) {
+            continue;
+        }
+        prefetch_following(source, before, slot);
+        if (!member_put(source, view, index++, slot, members)) {
+            view_free(source->pools, view);
+            return NULL;
         }
     }
     return view;
@@ -304,7 +273,7 @@ struct henge_view *view_build(const struct view_source *source, const struct hen
     if (!view_endpoints_attach(source->pools->ring_cache->memory,
                                &source->pools->ring_cache->endpoints, view, before,
                                membership_member(source->membership, 0)->record)) {
-        view_destroy(source->pools, view, &(struct view_siblings){.current = before});
+        view_destroy(source->pools, view);
         return NULL;
     }
     view_nearby_inherit(view, before);
@@ -312,8 +281,7 @@ struct henge_view *view_build(const struct view_source *source, const struct hen
     return view;
 }
 
-void view_destroy(const struct view_pools *pools, struct henge_view *view,
-                  const struct view_siblings *siblings) {
+void view_destroy(const struct view_pools *pools, struct henge_view *view) {
     view_nearby_detach(pools->ring_cache->memory, &view->ring->table->nearby_tables, view);
     view_endpoints_detach(pools->ring_cache->memory, &pools->ring_cache->endpoints, view);
     shared_ring_release(view->ring);
@@ -323,5 +291,5 @@ void view_destroy(const struct view_pools *pools, struct henge_view *view,
         shared_ring_release(view->role_rings[i].current);
         shared_ring_release(view->role_rings[i].next);
     }
-    view_free(pools, view, siblings);
+    view_free(pools, view);
 }

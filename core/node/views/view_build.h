@@ -40,13 +40,6 @@ struct view_source {
     bool is_ring_pending;
 };
 
-/* The views of one node, which may share chunks of members with each other. */
-struct view_siblings {
-    const struct henge_view *current; /* may be NULL */
-    struct henge_view *const *retired;
-    uint32_t retired_count;
-};
-
 void view_changes_add(struct view_changes *changes, const struct member_change *change);
 
 /* Returns whether the next view has the same members as the last one, which may be NULL. */
@@ -59,8 +52,6 @@ static inline bool view_is_incremental(const struct henge_view *before,
  * memory. */
 struct henge_view *view_build(const struct view_source *source, const struct henge_view *before,
                               struct view_changes *changes);
-/* Frees the view, except for the chunks that a sibling still uses. */
-void view_destroy(const struct view_pools *pools, struct henge_view *view,
-                  const struct view_siblings *siblings);
+void view_destroy(const struct view_pools *pools, struct henge_view *view);
 
 #endif

@@ -18,10 +18,9 @@ static struct endpoint_entry *entries_of(struct endpoint_table *table) {
 
 static void fill_part(struct endpoint_table *table, const struct henge_view *view, uint32_t first) {
     const struct view_member *members = view_member_at(view, first);
-    const uint16_t *slots = &view->view_slots->shown_slots[first];
     const uint32_t count = min_of(view->count - first, (uint32_t)VIEW_PART_MEMBERS);
     for (uint32_t i = 0; i < count; i++) {
-        endpoint_entry_fill(members[i].record, &table->entries[slots[i]]);
+        endpoint_entry_fill(members[i].record, &table->entries[members[i].shown_slot]);
     }
 }
 

@@ -34,7 +34,7 @@ void view_set_close(struct view_set *set) {
     if (view != NULL) {
         atomic_store_explicit(&set->current, NULL, memory_order_relaxed);
         ring_cache_view_replaced(set->pools.ring_cache, view->count, 0);
-        view_destroy(&set->pools, view, &(struct view_siblings){0});
+        view_destroy(&set->pools, view);
     }
     memory_release(set->pools.memory, set->retired,
                    set->retired_capacity * sizeof(struct henge_view *), HENGE_MEMORY_MEMBER);
@@ -114,8 +114,7 @@ static void reclaim(struct view_set *set, struct henge_view *view) {
     set->retired_count = kept;
     increment(&set->counters->reclaimed);
     report_oldest(set);
-    const struct view_siblings siblings = {view_set_current(set), set->retired, set->retired_count};
-    view_destroy(&set->pools, view, &siblings);
+    view_destroy(&set->pools, view);
 }
 
 /* epoch_poll has found that no section holds the view. Only a thread that has already pinned it can

@@ -171,7 +171,7 @@ static struct henge_view *view_create(const struct topology_record *record) {
     const uint32_t count = record->members_count;
     struct henge_view *view = zeroed(sizeof(*view) + sizeof(struct view_member *));
     struct view_slots *slots = zeroed(sizeof(*slots) + count * sizeof(uint16_t));
-    slots->shown_slots = world.slots;
+    slots->local_slots = world.slots;
     for (uint32_t i = 0; i < count; i++) {
         world.slots[i] = (uint16_t)(count - 1 - i);
         slots->index_by_slot[world.slots[i]] = (uint16_t)(i + 1);
@@ -269,7 +269,7 @@ void random_cluster_disturb(struct random_cluster *cluster, struct random *rando
         }
         world.entries[i] =
             (struct view_member){.record = &world.peers[i][process].record,
-                                 .slot = world.slots[i],
+                                 .shown_slot = world.slots[i],
                                  .status = process == PROCESS_DEAD      ? HENGE_DEAD
                                            : process == PROCESS_SUSPECT ? HENGE_SUSPECT
                                                                         : HENGE_ALIVE};

@@ -1,7 +1,9 @@
 /* How a view is built, when it is freed, and how many may be alive. */
+#include "core/node/views/view_parts.h"
 #include "tests/unit/node/parts.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
+#include <string.h>
 
 TestSuite(view_set, .init = parts_init, .fini = parts_deinit);
 TestSuite(view_build, .init = parts_init, .fini = parts_deinit);
@@ -102,7 +104,8 @@ static void check_matches_table(const struct henge_view *view) {
     cr_assert_eq(view->count, parts.source.table->count);
     for (uint32_t i = 0; i < view->count; i++) {
         const struct view_member *member = view_member_at(view, i);
-        cr_assert_eq(member->record, table_member(parts.source.table, member->slot)->record);
+        cr_assert_eq(member->record,
+                     table_member(parts.source.table, view_local_slot(view, i))->record);
     }
 }
 
@@ -118,6 +121,24 @@ Test(view_build, only_the_chunks_that_changed_are_copied) {
         cr_assert_eq(reclaim(), changes);
         check_matches_table(view);
     }
+}
+
+Test(view_build, equal_parts_are_shared_and_freed_with_their_last_reference) {
+    start_members(VIEW_PART_MEMBERS + 1);
+    const struct henge_view *view = publish_with_ring();
+    struct ring_cache *cache = parts.views.pools.ring_cache;
+    const uint32_t count = cache->view_parts.count;
+    struct view_member copy[VIEW_PART_MEMBERS];
+    memcpy(copy, view->parts[0], sizeof(copy));
+    const struct view_member *same = view_part_get(cache, copy, VIEW_PART_MEMBERS);
+    copy[7].version++;
+    const struct view_member *other = view_part_get(cache, copy, VIEW_PART_MEMBERS);
+    cr_assert_eq(same, view->parts[0]);
+    cr_assert(other != NULL && other != same && other[7].version == copy[7].version);
+    view_part_release(cache, parts.views.pools.store, same);
+    view_part_release(cache, parts.views.pools.store, other);
+    cr_assert_eq(cache->view_parts.count, count);
+    check_matches_table(view);
 }
 
 /* Fails each of a build's first allocations in turn, and then publishes. */

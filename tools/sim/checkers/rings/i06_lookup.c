@@ -57,7 +57,10 @@ static void check_key(struct watch *watch, uint32_t host, const struct gossip_no
         uint32_t slot = route.owners[i].slot;
         const struct view_member *member = member_in(view, slot);
         const struct member *held =
-            member != NULL ? membership_member(node->membership, member->slot) : NULL;
+            member != NULL
+                ? membership_member(node->membership,
+                                    view_local_slot(view, view->index_by_slot[slot] - 1U))
+                : NULL;
         if (member == NULL || !(henge_ring_ownership(ring, slot) > 0)) {
             watch_report(watch, 6, host, SIM_NOBODY,
                          "slot %u owns a key, but is not a member of ring %llu", slot,
