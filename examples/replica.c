@@ -1,7 +1,7 @@
 /* replica.c - a complete replicated, durable and linearizable store: LMDB plus henge/server.h.
  * Build: cc replica.c $(pkg-config --cflags --libs henge-admin lmdb)
  *
- * Start three of these with the settings of docs/tutorial-replication.md. Then type
+ * Start three of these with the settings of docs/replication/tutorial.md. Then type
  * `put KEY VALUE`, `get KEY`, `delete KEY` or `append KEY TEXT` into any of them, and run
  * `henge status`. At the end of its input, a process hands over its primaries and exits.
  *

@@ -2,7 +2,7 @@
  * Build: c++ -std=c++17 replica.cpp $(pkg-config --cflags --libs henge-admin)
  *
  * `./replica --check` tests the storage. Otherwise it takes the settings of
- * docs/tutorial-replication.md, and counts its own starts in the cluster. The log has no checksums
+ * docs/replication/tutorial.md, and counts its own starts in the cluster. The log has no checksums
  * and is never compacted. */
 #include <henge/server.hpp>
 

@@ -2,7 +2,7 @@
 files and logs are in the current directory.
 
 Any executable can take the place of kv if it has kv's command line, environment and data commands.
-See "Nemesis test" in docs/testing.md."""
+See "Nemesis test" in docs/internals/testing.md."""
 import json
 import os
 import re

@@ -1,4 +1,5 @@
-/* handlers.h - runs the operator's commands on cluster events; docs/handlers.md is the contract.
+/* handlers.h - runs the operator's commands on cluster events; docs/operating/handlers.md is the
+ * contract.
  *
  * The main thread calls these functions, and none but handlers_close waits for a handler. Events go
  * into a bounded queue, from which a dedicated thread runs one handler at a time, in order. The

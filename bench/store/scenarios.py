@@ -72,7 +72,8 @@ BLOCKED_GETS = 256
 BLOCKED_VALUES = {"client": (1, 16 * MIB), "member": (BLOCKED_GETS, 2 * MIB)}  # count and size
 GROWTH_VALUE_BYTES = 4096
 MOVED_KEYS, MOVED_VALUE_BYTES, MOVE_S_MAX = 200_000, 1000, 30
-MOVE_FLOORS = {"join": 2, "rebuild": 8, "catch-up": 8}  # in MiB/s: see docs/flow-control.md
+# In MiB/s: see docs/replication/flow-control.md.
+MOVE_FLOORS = {"join": 2, "rebuild": 8, "catch-up": 8}
 LAG_MS_MAX = 50
 
 

@@ -1,5 +1,6 @@
 /* core/admission/io_admission.h - replay protection: which authentic packets a node accepts, and
- * how its own packets name their receivers. I/O thread only. docs/protocol.md specifies the format.
+ * how its own packets name their receivers. I/O thread only. docs/internals/protocol.md specifies
+ * the format.
  *
  * A node accepts a packet that names it and whose counter it has not seen from that sender. A
  * recorded packet is therefore useless: its receiver has seen it, and it names no other node.

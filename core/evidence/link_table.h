@@ -3,9 +3,10 @@
  *     HEALTHY --> PROBING --> FAILING          HEALTHY --> LAGGING          HEALTHY --> PARTITIONED
  *
  * The table is indexed by the slots of views, which can exceed those of the member table.
- * Threads record symptoms, and link_read derives the state from them (docs/managed-failover.md).
- * Recording and reading are wait-free, and any thread may do both. Atomics are relaxed unless
- * noted, because each value stands alone and a lost update only delays a detection. */
+ * Threads record symptoms, and link_read derives the state from them
+ * (docs/replication/managed-failover.md). Recording and reading are wait-free, and any thread may
+ * do both. Atomics are relaxed unless noted, because each value stands alone and a lost update only
+ * delays a detection. */
 #ifndef CORE_EVIDENCE_LINK_TABLE_H
 #define CORE_EVIDENCE_LINK_TABLE_H
 

@@ -168,7 +168,7 @@ void storage_damaged_describe(const struct henge_node *node, struct henge_condit
         "damage recurs",
         is_restored ? ""
         : node->config.topology_replicas == 1
-            ? "there is no other copy, so see docs/replication.md#damage-to-the-only-copy. Then "
+            ? "there is no other copy, so see docs/replication/README.md#damage-to-the-only-copy. Then "
             : "keep all other owners running and reachable, because henge needs them to restore the records; if one is gone for good, stop it and run 'henge topology lost NAME'. Then ");
 }
 
@@ -183,7 +183,7 @@ void keys_unrecoverable_describe(const struct henge_node *node, struct henge_con
     CONDITION_CAUSE(out, "some keys have no intact copy, and are damaged on %s",
                     list.count > 0 ? list.text : "a member");
     CONDITION_REMEDY(out, "keep the disks of those members, and see "
-                          "docs/replication.md#damaged-storage");
+                          "docs/replication/README.md#damaged-storage");
 }
 
 bool deletions_lost_holds(const struct henge_node *node, uint64_t now_ns) {

@@ -7,7 +7,7 @@
  *     role    which rings it is in
  *
  * The coordinator decides when a transition happens. Everything else only reads the states.
- * docs/topology.md has diagrams. Any thread. */
+ * docs/replication/topology.md has diagrams. Any thread. */
 #ifndef CORE_RECORD_TOPOLOGY_MEMBER_H
 #define CORE_RECORD_TOPOLOGY_MEMBER_H
 

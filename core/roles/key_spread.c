@@ -1,4 +1,5 @@
-/* core/roles/key_spread.c - see key_spread.h. docs/protocol.md has the rules. The body of KEYS is:
+/* core/roles/key_spread.c - see key_spread.h. docs/internals/protocol.md has the rules. The body of
+ * KEYS is:
  *
  *     u8   bit 0: reply even if equal; bit 1: not yet saved to data_dir; bit 2: the set follows
  *     u64  version of the sender's key set; 0 for the configured key

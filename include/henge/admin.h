@@ -2,7 +2,7 @@
  *
  * One call serves the control socket for the `henge` command, `henge --on` from other members, the
  * status page, /metrics, /healthz and /readyz. It is a separate library: link libhenge-admin
- * (pkg-config henge-admin, or henge::admin in CMake). docs/admin.md is the guide.
+ * (pkg-config henge-admin, or henge::admin in CMake). docs/operating/admin.md is the guide.
  *
  *     const struct henge_admin_options options = {.size_bytes = sizeof(options)};
  *     struct henge_admin *admin;

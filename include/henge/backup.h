@@ -4,7 +4,8 @@
  * of a later one treats its own disk as rolled back. So export the topology record before the
  * backups begin, and import it into every restored data_dir before any member starts. The members
  * then form a new cluster, with a new ID and a later epoch, and HENGE_CHANGE_RECOVER writes its
- * record to an empty topology store. docs/backup.md has the procedure and its guarantees. */
+ * record to an empty topology store. docs/replication/backup.md has the procedure and its
+ * guarantees. */
 #ifndef HENGE_BACKUP_H
 #define HENGE_BACKUP_H
 

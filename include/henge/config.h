@@ -72,7 +72,7 @@ enum henge_profile {
     HENGE_PROFILE_CLASSIC    /* plain SWIM */
 };
 
-/* How a managed topology assigns keys to members (docs/topology.md). */
+/* How a managed topology assigns keys to members (docs/replication/topology.md). */
 enum henge_placement {
     HENGE_PLACEMENT_RING = 0,  /* by the members' tokens, as in gossip mode */
     HENGE_PLACEMENT_PARTITIONS /* by a recorded table of equal partitions */
@@ -332,7 +332,7 @@ struct henge_config {
     uint32_t probe_reachability;
     uint32_t probe_reachability_reserved; /* 0 */
     /* accept_label: a second label that is accepted while the cluster changes its label. "none"
-     * stands for the empty label. See docs/daemon.md. */
+     * stands for the empty label. See docs/operating/daemon.md. */
     char accept_label[HENGE_LABEL_BYTES];
     /* ring.policy: cache | storage (cache). With storage, suspicion.tolerance_ms defaults to 20000,
      * ring.removal_delay_ms to 600000 and ring.rejoin_hold_ms to 0. Any other value that you assign

@@ -21,7 +21,7 @@
  *         ... apply the request before leaving the section, and reply once it is durable ...
  *     }
  *
- * The application's part, which docs/topology.md explains:
+ * The application's part, which docs/replication/topology.md explains:
  *
  * - Version each write with (quorum.epoch, a counter), and let the higher version win.
  * - Before a primary uses a value whose version is older than quorum.since_epoch, it reads a quorum

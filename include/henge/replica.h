@@ -2,8 +2,8 @@
  *
  * The engine supplies local storage (henge/storage.h). This layer does the rest: it forwards each
  * operation to the key's primary, replicates it to a quorum, retries it through failovers, moves
- * data when the topology changes, repairs replicas and collects tombstones. docs/replication.md is
- * the guide, and examples/replica.c is a complete store.
+ * data when the topology changes, repairs replicas and collects tombstones.
+ * docs/replication/README.md is the guide, and examples/replica.c is a complete store.
  *
  * Each member has one replica, with one shard per worker thread. henge/server.h creates both. In an
  * engine that has its own threads, a worker runs this whenever its shard's descriptor is readable,
@@ -28,19 +28,19 @@
  *   Damage           A record that a storage reports as damaged is never served or copied, and is
  *                    restored from the other owners. No write is lost unless two of its copies are.
  *   Expiry           An expired key never returns. The co-owners outvote one wrong wall clock, so
- *                    it makes no key expire more than 5 s early (docs/expiry.md). Wrong clocks
- *                    break no other guarantee.
+ *                    it makes no key expire more than 5 s early (docs/replication/expiry.md). Wrong
+ *                    clocks break no other guarantee.
  *   Exact outcomes   An operation completes exactly once, within its timeout, as done, not executed
  *                    or in doubt. It is applied at most once.
  *   Order            Operations on one key that are submitted to one shard take effect in that
  *                    order, except that one in doubt may take effect at any later time.
  *   Availability     A key is available while a majority of its owners are healthy and connected,
- *                    directly or through a relay (docs/replication.md), and include its primary.
- *                    A primary that is much slower than its co-owners is replaced too, unless its
- *                    own load is the cause. Replacing one needs the topology store and half
- *                    of all owners. If all owners of some range are faulty, a faulty one may have
- *                    to remain a primary. So may one with a pinned view while another owner is down
- *                    or faulty. The condition keys_unavailable then reports it.
+ *                    directly or through a relay (docs/replication/README.md), and include its
+ *                    primary. A primary that is much slower than its co-owners is replaced too,
+ *                    unless its own load is the cause. Replacing one needs the topology store and
+ *                    half of all owners. If all owners of some range are faulty, a faulty one may
+ *                    have to remain a primary. So may one with a pinned view while another owner is
+ *                    down or faulty. The condition keys_unavailable then reports it.
  *   Bounded memory   A shard holds at most memory_bytes_max, plus its queues to other members and
  *                    threads. A peer that is blocked or slow can hold only a part of that.
  *   Overload         An operation that would exceed its delay_ms_max is rejected before it costs
@@ -176,9 +176,9 @@ struct henge_replica_options {
      * sooner. Missed writes do not wait for a pass. UINT32_MAX: only on request. */
     uint32_t repair_interval_s;
     /* The minimum age of a tombstone that is collected. By default that is an hour, or about 20
-     * seconds if they pile up (docs/replication.md). Any value is safe. Set it so that a disk which
-     * is rolled back by less than this can be repaired instead of refilled. While an owner is short
-     * of disk space, a few seconds are enough. UINT32_MAX: never collect them. */
+     * seconds if they pile up (docs/replication/README.md). Any value is safe. Set it so that a
+     * disk which is rolled back by less than this can be repaired instead of refilled. While an
+     * owner is short of disk space, a few seconds are enough. UINT32_MAX: never collect them. */
     uint32_t tombstone_age_s;
 
     /* Optional. Receives the topology's CHANGE_ENDED, GAINED and LOST events, on shard 0. */

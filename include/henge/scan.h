@@ -16,7 +16,8 @@
  *
  * A page is not a snapshot. It is as if each key in its range had been read by a get at some time
  * during the call. So a scan returns every key that exists throughout, no key twice, and none that
- * was deleted or had expired before its page was requested. docs/scans.md is the guide. */
+ * was deleted or had expired before its page was requested. docs/replication/scans.md is the
+ * guide. */
 #ifndef HENGE_SCAN_H
 #define HENGE_SCAN_H
 

@@ -16,7 +16,7 @@
  *
  * An engine that has its own event loops polls the shards itself instead. Link libhenge-admin
  * (pkg-config henge-admin, or henge::admin in CMake). The guide is
- * docs/tutorial-replication.md. */
+ * docs/replication/tutorial.md. */
 #ifndef HENGE_SERVER_H
 #define HENGE_SERVER_H
 

@@ -8,7 +8,7 @@
  *     server.wait();
  *     ... join those threads, before the server is destroyed ...
  *
- * Build with `pkg-config --cflags --libs henge-admin`. docs/replication.md is the guide. */
+ * Build with `pkg-config --cflags --libs henge-admin`. docs/replication/README.md is the guide. */
 #ifndef HENGE_SERVER_HPP
 #define HENGE_SERVER_HPP
 
@@ -73,26 +73,40 @@ class server {
         char reason[HENGE_REASON_BYTES] = "";
         detail::require_reason(henge_server_open(&all, &self, reason, sizeof(reason)), reason);
     }
-    ~server() { henge_server_close(self); }
+    ~server() {
+        henge_server_close(self);
+    }
     server(const server &) = delete;
     server &operator=(const server &) = delete;
 
-    henge::client client() const noexcept { return henge::client(henge_server_replica(self)); }
+    henge::client client() const noexcept {
+        return henge::client(henge_server_replica(self));
+    }
     /* Returns false if the cluster has not formed in time, or the server has stopped. */
     bool wait_ready(uint32_t timeout_ms) const {
         return henge_server_wait_ready(self, timeout_ms) == HENGE_OK;
     }
-    void stop() const noexcept { henge_server_stop(self); }
+    void stop() const noexcept {
+        henge_server_stop(self);
+    }
     /* Waits until the server has stopped, and throws if it has failed. */
     void wait() const {
         const henge_status status = henge_server_wait(self);
         detail::require_reason(status, henge_replica_reason(henge_server_replica(self)));
     }
 
-    std::string control() const { return henge_server_control(self); }
-    std::string url() const { return henge_server_url(self); }
-    henge_node *node() const noexcept { return henge_server_node(self); }
-    henge_server *get() const noexcept { return self; }
+    std::string control() const {
+        return henge_server_control(self);
+    }
+    std::string url() const {
+        return henge_server_url(self);
+    }
+    henge_node *node() const noexcept {
+        return henge_server_node(self);
+    }
+    henge_server *get() const noexcept {
+        return self;
+    }
 
   private:
     static const server_options &options_of(void *context) {

@@ -2,7 +2,7 @@
  *
  * A storage holds records. Each is the newest known version of one key: a value, or a tombstone if
  * the key was deleted. The engine needs an index ordered by hash, and six callbacks. Check an
- * implementation with henge/storage_check.h. docs/replication.md is the guide.
+ * implementation with henge/storage_check.h. docs/replication/README.md is the guide.
  *
  * Every callback receives a `call`, which the engine completes exactly once, with
  * henge_storage_done. A simple engine does that before it returns:
@@ -59,7 +59,8 @@ extern "C" {
 
 /* Orders the writes of one key. Both fields use all 64 bits, so store and compare them as unsigned
  * numbers. henge sets the top bit of `high`. Data from before the engine was replicated may have
- * any other version except zero: see "Replicating an existing store" in docs/replication.md. */
+ * any other version except zero: see "Replicating an existing store" in
+ * docs/replication/README.md. */
 struct henge_record_version {
     uint64_t high, low;
 };

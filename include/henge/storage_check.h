@@ -9,7 +9,7 @@
  * The checks are part of libhenge and are meant for an application's test suite. The engine may
  * complete its calls immediately, from its `poll` hook or on other threads. All hooks and storage
  * callbacks run on the calling thread. A run takes a few seconds, and aborts the process if it runs
- * out of memory. docs/replication.md is the guide. */
+ * out of memory. docs/replication/README.md is the guide. */
 #ifndef HENGE_STORAGE_CHECK_H
 #define HENGE_STORAGE_CHECK_H
 

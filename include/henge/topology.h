@@ -3,7 +3,8 @@
  * By default, each node derives its ring from gossip. Under a managed topology, a few members, the
  * coordinators, record every change in a compare-and-swap store (henge/topology_store.h), and the
  * resulting epochs spread by gossip. A member that fails is marked down and keeps its ranges, so a
- * reboot moves no data. henge/primary.h has the request path, and docs/topology.md is the guide.
+ * reboot moves no data. henge/primary.h has the request path, and docs/replication/topology.md is
+ * the guide.
  *
  * Create a struct henge_topology on every member that stores data, and run this whenever its
  * descriptor is readable or next_ns has come:

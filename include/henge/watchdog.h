@@ -3,7 +3,7 @@
  * A member can answer every probe and still serve nothing, because its disk or a thread has hung,
  * or because its connections are blocked. Under a managed topology (henge/topology.h), the node
  * then reports the fault, a coordinator moves its primaries to other owners, and a condition names
- * the member or the link. docs/managed-failover.md has the rules.
+ * the member or the link. docs/replication/managed-failover.md has the rules.
  *
  * henge watches henge_topology_poll, pinned views and the messenger by itself. A watchdog adds what
  * only the application can see. Create one for each thread that serves requests or syncs data:

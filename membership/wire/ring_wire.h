@@ -10,7 +10,7 @@
  * hash is that of the whole record even if the content is deltas, and it has more flags.
  *
  * Trailing bytes belong to a later version and are skipped. The header that precedes each body is
- * in message.h, and docs/protocol.md describes the exchanges. */
+ * in message.h, and docs/internals/protocol.md describes the exchanges. */
 #ifndef MEMBERSHIP_WIRE_RING_WIRE_H
 #define MEMBERSHIP_WIRE_RING_WIRE_H
 

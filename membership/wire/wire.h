@@ -1,7 +1,7 @@
 /* membership/wire/wire.h - encodes and decodes the message bodies of the gossip channel.
  *
  * The layout of each body is shown above its struct. Integers are little-endian. The header that
- * precedes each body is in message.h, and docs/protocol.md describes the exchanges.
+ * precedes each body is in message.h, and docs/internals/protocol.md describes the exchanges.
  *
  * The functions are stateless. They read and write through a bounded cursor (base/bytes.h), and
  * return false on malformed input. Updates are decoded in place, one at a time. Nothing is copied

@@ -15,7 +15,7 @@
 # machine, because spreading the pods over machines is only a preference.
 #
 # The label keeps installations apart when pod addresses are reused, so do not copy it to another one.
-# A running cluster must adopt a label in steps: see docs/daemon.md.
+# A running cluster must adopt a label in steps: see docs/operating/daemon.md.
 apiVersion: v1
 kind: ConfigMap # created empty, because RBAC cannot limit `create` to one name
 metadata: {name: henge-topology}

@@ -7,7 +7,7 @@
 #     kubectl exec henge-0 -- henge status
 #
 # The label keeps installations apart when pod addresses are reused, so do not copy it to another one.
-# A running cluster must adopt a label in steps: see docs/daemon.md.
+# A running cluster must adopt a label in steps: see docs/operating/daemon.md.
 # Each pod drains and leaves when it stops. For a storage engine, use kubernetes-storage.yaml instead.
 apiVersion: v1
 kind: Service

@@ -1,5 +1,5 @@
 # Prometheus alerting rules for henge. They assume one scrape job per cluster, and HengeNodeDown
-# assumes that its name is "henge". docs/monitoring.md says what to do about each alert, and
+# assumes that its name is "henge". docs/operating/monitoring.md says what to do about each alert, and
 # `henge status` on the affected node gives the cause and the remedy.
 #
 # Every condition that `henge check` reports raises an alert: either a dedicated one, or one of the

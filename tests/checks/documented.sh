@@ -6,7 +6,8 @@
 prefix=$1
 libdir=$(dirname "$(find "$prefix" -name libhenge.so)")
 export PATH=$prefix/bin:$PATH LD_LIBRARY_PATH=$libdir PKG_CONFIG_PATH=$libdir/pkgconfig
-pages=("$top/README.md" "$top"/docs/*.md "$top"/servers/*/README.md "$top"/bindings/*/README.md)
+pages=("$top/README.md" "$top"/docs/{,operating/,benchmarking/,replication/,internals/}*.md
+    "$top"/servers/*/README.md "$top"/bindings/*/README.md)
 cd "$scratch" || exit 1
 
 # Each command that the manual quotes, and each benchmark that the program lists. protocol.md

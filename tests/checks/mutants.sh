@@ -16,7 +16,7 @@ check() {
         printf '%s\n' "$@" | sed -nE 's/^(data_oracle_finds_(replica_)?|replica_finds_|majority_finds_|quorum_finds_)//p'
     )) || true
     if [ -n "$untested" ]; then
-        echo "no test catches these mutants (docs/testing.md explains how to add one): $untested"
+        echo "no test catches these mutants (docs/internals/testing.md explains how to add one): $untested"
         return 1
     fi
     echo "every mutant has a test"

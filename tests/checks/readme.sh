@@ -3,6 +3,7 @@
 # code_blocks/check.py covers the blocks of the other pages.
 . "$(dirname "$0")/common.sh"
 cd "$top"
+pages=(README.md docs/{,operating/,benchmarking/,replication/,internals/}*.md)
 {
     echo '#include <henge/henge.h>'
     awk '/^```c$/ { on = 1; next } /^```$/ { on = 0 } on' README.md
@@ -17,12 +18,12 @@ untested=$(awk '/^```sh$/ { on = 1; next } /^```$/ { on = 0 } on' README.md | gr
 
 # Paths in backquotes or behind ./ in the README and the docs.
 for path in $(grep -ohE '(\./|`)(admin|tools|docs|servers|examples|tests|cmake|base|core|services|io|ring|membership|bench|include)/[A-Za-z0-9_./*-]*' \
-    README.md docs/*.md | sed -e 's/^`//' -e 's|^\./||' -e 's|[./]*$||' | sort -u); do
+    "${pages[@]}" | sed -e 's/^`//' -e 's|^\./||' -e 's|[./]*$||' | sort -u); do
     compgen -G "$path" >/dev/null || fail "README or docs name $path, which is not there"
 done
 
 # A command of the manual stands in a block that tests/integration/page.py types.
-untyped=$(awk '/^```sh$/ { on = 1 } /^```$/ { on = 0 } !on { print FILENAME ":" FNR ":" $0 }' README.md docs/*.md |
+untyped=$(awk '/^```sh$/ { on = 1 } /^```$/ { on = 0 } !on { print FILENAME ":" FNR ":" $0 }' "${pages[@]}" |
     grep -E '^[^:]*:[0-9]*:    henged? ') && fail "no test types these: $untyped"
 
 for name in $(grep -oE '`[a-z0-9]+(_[a-z0-9]+){2,}`' SECURITY.md | tr -d '`'); do

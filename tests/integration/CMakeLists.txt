@@ -68,7 +68,7 @@ if(HENGE_SANITIZE STREQUAL "")
     henge_waits(20 sidecar_restarts)
 endif()
 
-# Other combinations run no additional code. Set the variables by hand to try them: docs/testing.md.
+# Other combinations run no additional code. Set the variables by hand to try them: docs/internals/testing.md.
 henge_daemon_variant(test_cluster threads3 HENGE_TEST_THREADS=3 TIER ci)
 henge_daemon_variant(test_pause threads3 HENGE_TEST_THREADS=3 TIER long)
 henge_daemon_variant(test_isolation threads3 HENGE_TEST_THREADS=3 TIER long)
@@ -125,9 +125,11 @@ henge_integration_test(web_page_storage TIER long
     SCRIPT web_page.py ARGUMENTS --kv $<TARGET_FILE:example_kv>)
 henge_integration_test(top TIER ci SANITIZED long SCRIPT top.py)
 if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
-    foreach(page scans operations backup daemon configuration ring performance)
-        henge_integration_test(page_${page} TIER ci SCRIPT page.py ARGUMENTS docs/${page}.md)
-        henge_needs_installed_tree(page_${page})
+    foreach(page ring performance replication/scans replication/backup
+            operating/operations operating/daemon operating/configuration)
+        get_filename_component(name ${page} NAME)
+        henge_integration_test(page_${name} TIER ci SCRIPT page.py ARGUMENTS docs/${page}.md)
+        henge_needs_installed_tree(page_${name})
     endforeach()
     # The last step runs 1,000 nodes.
     henge_integration_test(page_tutorial TIER ci
@@ -136,18 +138,19 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
         SCRIPT page.py ARGUMENTS docs/tutorial.md
         SERIAL)
     henge_integration_test(page_tutorial_replication TIER ci
-        SCRIPT page.py ARGUMENTS docs/tutorial-replication.md)
+        SCRIPT page.py ARGUMENTS docs/replication/tutorial.md)
     henge_needs_installed_tree(page_tutorial page_tutorial_whole page_tutorial_replication)
     henge_integration_test(page_tutorial_storage TIER ci TIMEOUT 900
         SCRIPT page.py ARGUMENTS docs/tutorial-storage.md)
     henge_needs_installed_tree(page_tutorial_storage)
     henge_waits(40 page_tutorial_storage)
-    henge_integration_test(page_simulator TIER long SCRIPT page.py ARGUMENTS docs/simulator.md)
+    henge_integration_test(page_simulator TIER long
+        SCRIPT page.py ARGUMENTS docs/benchmarking/simulator.md)
     henge_integration_test(page_benchmark_scenarios TIER long
-        SCRIPT page.py ARGUMENTS docs/benchmark-scenarios.md)
+        SCRIPT page.py ARGUMENTS docs/benchmarking/scenarios.md)
     henge_needs_installed_tree(page_benchmark_scenarios)
     henge_integration_test(page_benchmarking TIER long TIMEOUT 900
-        SCRIPT page.py ARGUMENTS docs/benchmarking.md)
+        SCRIPT page.py ARGUMENTS docs/benchmarking/README.md)
     henge_needs_installed_tree(page_benchmarking)
     henge_integration_test(page_migration TIER ci SCRIPT page.py ARGUMENTS servers/kv/migration.md)
     henge_integration_test(man_pages TIER ci SCRIPT man_pages.sh)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Event handlers of real daemons: the guarantees in docs/handlers.md."""
+"""Event handlers of real daemons: the guarantees in docs/operating/handlers.md."""
 import json
 import os
 import signal

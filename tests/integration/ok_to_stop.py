@@ -13,7 +13,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from harness import TOOLS  # noqa: E402
 from harness.daemons import DEADLINE_S, DaemonTest  # noqa: E402
 
-MANUAL = os.path.join(os.path.dirname(__file__), "../../docs/operations.md")
+MANUAL = os.path.join(os.path.dirname(__file__), "../../docs/operating/operations.md")
 # Restarts a local daemon. `henge cluster` handles one at a time.
 FAKE_SSH = """#!/bin/sh -e
 exec 9>"$CLUSTER.lock"

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Runs the commands under "Starting a cluster" in docs/daemon.md, unchanged, on two machines.
+# Runs the commands under "Starting a cluster" in docs/operating/daemon.md, unchanged, on two machines.
 #
 # Each machine is a set of namespaces: network, host name, processes. Only scp is replaced; it copies
 # between the home directories of the machines.
 #
 # Exit codes: 0 passed, 1 failed, 77 namespaces are not allowed here.
 set -euo pipefail
-page=$(cd "$(dirname "$0")/../.." && pwd)/docs/daemon.md
+page=$(cd "$(dirname "$0")/../.." && pwd)/docs/operating/daemon.md
 bin=${HENGE_INSTALLED_BIN:-${HENGE_BIN:?HENGE_BIN names the directory of henge and henged}}
 if [ ! -x "$bin/henge" ] || [ ! -x "$bin/henged" ]; then
     echo "readme: henge and henged are not in $bin" >&2
@@ -102,7 +102,7 @@ paste alone "kill %1; wait %1" 4
 first_lines=$(block host1)
 second_lines=$(block host2)
 [[ $first_lines == *henged* && $second_lines == *henged* ]] ||
-    fail "docs/daemon.md does not start henged on host1 and host2"
+    fail "docs/operating/daemon.md does not start henged on host1 and host2"
 machine first
 first=$HOLDER
 machine second

@@ -1,5 +1,5 @@
 /* receipts.c - a model of the receipts that keep a restored disk from undoing a deletion
- * (docs/replication.md). It does not use the library.
+ * (docs/replication/README.md). It does not use the library.
  *
  * Three owners have one key, which is deleted. Random schedules delay messages, take snapshots, and
  * restart any owner from its disk or from a snapshot. Two properties are checked:

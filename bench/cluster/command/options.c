@@ -23,7 +23,7 @@ static const char help[] =
     "usage: henge bench cluster [OPTIONS]\n\n"
     "Runs N complete nodes over loopback, in this process or in one process each, and measures\n"
     "their resource usage and how quickly they detect changes. The results are explained in\n"
-    "the manual's benchmarking.md.\n\n"
+    "docs/benchmarking/README.md.\n\n"
     "  --nodes N        number of nodes, 2..10000 (100)\n"
     "  --processes      run each node as a henged process, at most 1000; cannot be combined\n"
     "                   with --runtimes or --no-readers\n"

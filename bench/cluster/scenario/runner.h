@@ -5,7 +5,7 @@
  *        +--> calls (thread pool)
  *        +--> recorder ---> report
  *
- * docs/benchmark-scenarios.md is the manual. Main thread only. */
+ * docs/benchmarking/scenarios.md is the manual. Main thread only. */
 #ifndef BENCH_CLUSTER_SCENARIO_RUNNER_H
 #define BENCH_CLUSTER_SCENARIO_RUNNER_H
 

@@ -166,10 +166,11 @@ static enum copies other_copies(struct henge_topology *topology) {
 }
 
 static void reject_old_records(struct henge_replica *replica) {
-    fail(replica, HENGE_CONFLICT,
-         "cannot refill: the storage has old records, from a backup or a disk that was replaced, "
-         "which could bring back deleted keys. Move the member's data aside and restart, unless "
-         "you are restoring the whole cluster: then keep it, and follow docs/backup.md");
+    fail(
+        replica, HENGE_CONFLICT,
+        "cannot refill: the storage has old records, from a backup or a disk that was replaced, "
+        "which could bring back deleted keys. Move the member's data aside and restart, unless "
+        "you are restoring the whole cluster: then keep it, and follow docs/replication/backup.md");
 }
 
 bool identity_allows_fetch(struct henge_replica *replica) {

@@ -103,13 +103,14 @@ static void check_conflicts(struct henge_replica *replica) {
                        henge_node_name(replica->node));
         replica_end(replica, HENGE_CONFLICT);
     } else if (atomic_load_explicit(&replica->is_outdated, memory_order_relaxed)) {
-        (void)snprintf(replica->reason, sizeof(replica->reason),
-                       "the disk was probably restored from a backup or a snapshot, and may have "
-                       "keys that were deleted since. Move all of the member's data aside to "
-                       "rejoin as an empty member. If other members are refused too, keep the "
-                       "data and see docs/backup.md. To run on it although those keys return, "
-                       "create %.400s/%s." ACCEPTANCE_SUFFIX " and restart",
-                       replica->env->config->data_dir, henge_node_name(replica->node));
+        (void)snprintf(
+            replica->reason, sizeof(replica->reason),
+            "the disk was probably restored from a backup or a snapshot, and may have "
+            "keys that were deleted since. Move all of the member's data aside to "
+            "rejoin as an empty member. If other members are refused too, keep the "
+            "data and see docs/replication/backup.md. To run on it although those keys return, "
+            "create %.400s/%s." ACCEPTANCE_SUFFIX " and restart",
+            replica->env->config->data_dir, henge_node_name(replica->node));
         replica_end(replica, HENGE_CONFLICT);
     } else if (!replica->allows_expiry && expiry_is_enabled(replica->shards[0])) {
         (void)snprintf(replica->reason, sizeof(replica->reason),

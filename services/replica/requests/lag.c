@@ -1,5 +1,5 @@
 /* lag.c - notices an owner that answers much later than the others, whether the cause is its link,
- * its disk or its CPU. docs/managed-failover.md has examples.
+ * its disk or its CPU. docs/replication/managed-failover.md has examples.
  *
  * Client traffic alone cannot show that, because it may all concern the slow member's own keys, and
  * it changes once that member is set aside. So a slow round only raises a suspicion. The shard then

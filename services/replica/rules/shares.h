@@ -1,5 +1,5 @@
-/* shares.h - divides a shard's time among the classes of background work. docs/flow-control.md has
- * the design.
+/* shares.h - divides a shard's time among the classes of background work.
+ * docs/replication/flow-control.md has the design.
  *
  * Each class has an account that fills at its guaranteed share of the time. One more account, which
  * all classes draw on, fills at the share that requests currently tolerate (throttle.h). Work may

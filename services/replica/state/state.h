@@ -1,4 +1,4 @@
-/* state.h - the state behind henge/replica.h. docs/replication.md has the design.
+/* state.h - the state behind henge/replica.h. docs/replication/README.md has the design.
  *
  * A shard belongs to the thread that polls it. Shards communicate only through struct
  * henge_replica and struct handoff, and share no lock on the request path. Each file calls only

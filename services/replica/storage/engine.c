@@ -404,7 +404,7 @@ static enum henge_status list_damage(struct henge_shard *shard,
             ". %s",
             henge_node_name(replica->node), shard->index, range.first, range.last,
             current_owners(shard->view, range.first).owners_count == 1 || keeps
-                ? "No other member has that range; see docs/replication.md#damage-to-the-only-copy"
+                ? "No other member has that range; see docs/replication/README.md#damage-to-the-only-copy"
                 : "The range will be restored from the other owners; check the disk");
     }
     if (!damage_add(&shard->blocks, &storage->damage, range)) {

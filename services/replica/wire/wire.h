@@ -1,4 +1,4 @@
-/* wire.h - the messages between shards. docs/protocol.md describes each kind.
+/* wire.h - the messages between shards. docs/internals/protocol.md describes each kind.
  *
  *     request  u64 token, u32 kind, u32 flags, body
  *     answer   u32 status, u32 flags, u64 next, body

@@ -48,10 +48,10 @@ static const struct wording {
 
     [ADVICE_STOP_FOREIGN] = {.text =
         "stop {name}, which holds the topology of another cluster; in a restore, repeat the import "
-        "for it as for the others (docs/backup.md), and otherwise correct its data_dir"},
+        "for it as for the others (docs/replication/backup.md), and otherwise correct its data_dir"},
     [ADVICE_IMPORT] = {.text =
         "use the original disks if they still exist; to restore the whole cluster instead, stop "
-        "all members and import the topology into each (docs/backup.md); only to discard the "
+        "all members and import the topology into each (docs/replication/backup.md); only to discard the "
         "{backup|backups} on {members}, restart {it|them} with an empty data_dir"},
     [ADVICE_MOUNT_FOR_RECORD] = {.text =
         "restart {members} with {its|their} original data_dir, which may hold a later topology; "
@@ -62,7 +62,7 @@ static const struct wording {
     [ADVICE_RULE_OUT_BACKUPS] = {.text =
         "make sure that no member was started from a backup, or all later writes will be lost; "
         "henge cannot tell, because every member has restarted (for a restore, see "
-        "docs/backup.md)"},
+        "docs/replication/backup.md)"},
     [ADVICE_GIVE_STORE] = {.joint = ". Then ", .text =
         "restart {name} with topology.store set to the store's URL, because neither the store nor "
         "any coordinator has the topology"},
@@ -122,7 +122,7 @@ static const struct wording {
 
     [ADVICE_RESTORE_RECORDS] = {.text =
         "restore a backup, or give up the damaged records of {members}, of which no owner has an "
-        "intact copy (docs/replication.md#damaged-storage)"},
+        "intact copy (docs/replication/README.md#damaged-storage)"},
     [ADVICE_FREE_SPACE_FOR_FETCH] = {.text =
         "free disk space on {members}, which may have too little to fetch {its|their} ranges"},
     [ADVICE_CHECK_FETCHES] = {.text =
@@ -146,7 +146,7 @@ static const struct wording {
         "{coordinator}, the only coordinator that is known to work"},
     [ADVICE_FINISH_RESTORE] = {.text =
         "finish the restore: start a repair on every member, and wait for it before letting "
-        "clients in (docs/backup.md); then run 'henge topology release'"},
+        "clients in (docs/replication/backup.md); then run 'henge topology release'"},
     [ADVICE_RELEASE] = {.text = "run 'henge topology release' once the maintenance is over"},
     [ADVICE_STOP_REMOVED] = {.text =
         "stop {members}, which {owns|own} no ranges; otherwise run 'henge topology in {args}'"},
@@ -183,7 +183,7 @@ static const struct wording {
         ". If the topology store was restored from a backup, it may discard every write since that "
         "backup"},
     [ADVICE_NOTE_DESTROYED] = {.is_caveat = true, .text =
-        ". If they have been destroyed, see docs/operations.md#losing-several-members"},
+        ". If they have been destroyed, see docs/operating/operations.md#losing-several-members"},
     [ADVICE_NOTE_NETWORK] = {.is_caveat = true, .text =
         ". If an unreachable member still responds on its own host, repair the network first"},
 };

@@ -60,11 +60,12 @@ static enum henge_status adopt_saved(struct henge_topology *topology,
     const uint64_t held_id = topology->record != NULL ? topology->record->cluster_id : cluster_id;
     view_leave(topology);
     if (status == HENGE_CONFLICT && held_id != cluster_id) {
-        (void)snprintf(reason, HENGE_REASON_BYTES,
-                       "%s belongs to cluster %016" PRIx64 ", but this node has joined cluster "
-                       "%016" PRIx64 ". Check data_dir and the seeds; nothing was changed. "
-                       "In a restore, every member needs the same import (docs/backup.md)",
-                       path, cluster_id, held_id);
+        (void)snprintf(
+            reason, HENGE_REASON_BYTES,
+            "%s belongs to cluster %016" PRIx64 ", but this node has joined cluster "
+            "%016" PRIx64 ". Check data_dir and the seeds; nothing was changed. "
+            "In a restore, every member needs the same import (docs/replication/backup.md)",
+            path, cluster_id, held_id);
         return status;
     }
     /* The node has already received an epoch of the same cluster. */

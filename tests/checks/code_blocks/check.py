@@ -6,7 +6,8 @@ A block is tested by the first of these that applies:
   - It is a step (tests/integration/walkthrough.py) of a page that a test in BUILD runs.
   - TESTED_ELSEWHERE names its test.
   - It is C, and is compiled together with the page's other C blocks. If they are fragments,
-    PAGE.c.in in this directory supplies their context, with one @BLOCK@ for each.
+    PAGE.c.in in this directory supplies their context, with one @BLOCK@ for each. A README's
+    context is named after its folder.
   - SYNTAX_CHECKS has a parser for its language.
 
 Exit codes: 0 passed, 1 failed.
@@ -27,15 +28,16 @@ sys.path.insert(0, str(HERE.parents[1] / "integration"))
 import walkthrough  # noqa: E402
 
 # docs/reference is left out, because it is generated from the code.
-PAGES = ("README.md", "SECURITY.md", "docs/*.md", "servers/*/*.md", "examples/**/*.md",
+PAGES = ("README.md", "SECURITY.md", "docs/*.md", "docs/operating/*.md", "docs/benchmarking/*.md",
+         "docs/replication/*.md", "docs/internals/*.md", "servers/*/*.md", "examples/**/*.md",
          "bindings/*/README.md")
 NOT_CODE = ("console", "mermaid", "text")
 TESTED_ELSEWHERE = {
     ("README.md", "c"): "tests/checks/readme.sh",
     ("README.md", "sh"): "tests/checks/readme.sh",
     ("bindings/rust/README.md", "rust,no_run"): "tests/checks/rust.sh",
-    ("docs/daemon.md", "sh host1"): "tests/integration/readme.sh",
-    ("docs/daemon.md", "sh host2"): "tests/integration/readme.sh",
+    ("docs/operating/daemon.md", "sh host1"): "tests/integration/readme.sh",
+    ("docs/operating/daemon.md", "sh host2"): "tests/integration/readme.sh",
 }
 SYNTAX_CHECKS = {
     "bash": lambda code: subprocess.run(["bash", "-n"], input=code, text=True, check=True),
@@ -51,7 +53,8 @@ def line_of(block: Token) -> int:
 
 
 def check_c(page: str, blocks: list[Token]) -> Iterator[str]:
-    context = HERE / f"{Path(page).stem}.c.in"
+    name = Path(page).parent.name if page.endswith("/README.md") else Path(page).stem
+    context = HERE / f"{name}.c.in"
     source = context.read_text() if context.exists() else "@BLOCK@" * len(blocks)
     if source.count("@BLOCK@") != len(blocks):
         yield f"{page}: {context} needs one @BLOCK@ for each of its {len(blocks)} C blocks"
@@ -83,7 +86,8 @@ def check_page(page: str, text: str, is_run: bool, untested_count: int) -> Itera
     yield from check_c(page, c_blocks)
     if len(untested_lines) != untested_count:
         yield (f"{page}: the blocks at lines {untested_lines} are untested, but {HERE}/untested "
-               f"expects {untested_count}. Test a new block (docs/testing.md), or update the count")
+               f"expects {untested_count}. Test a new block (docs/internals/testing.md), "
+               "or update the count")
 
 
 def main() -> int:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""backup.py PROGRAM SCENARIO: the procedure in docs/backup.md, on five kv members under load."""
+"""backup.py PROGRAM SCENARIO: follows docs/replication/backup.md on five kv members under load."""
 import os
 import shutil
 import signal

@@ -1,4 +1,4 @@
-/* A cluster changes its label by rolling restarts (docs/daemon.md). In simulated time. */
+/* A cluster changes its label by rolling restarts (docs/operating/daemon.md). In simulated time. */
 #include "tests/support/hosts.h"
 #include <criterion/criterion.h>
 #include <ftw.h>

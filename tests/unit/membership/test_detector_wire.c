@@ -1,5 +1,5 @@
 /* tests/unit/membership/test_detector_wire.c - the detector's messages: encoding and decoding,
- * truncation, and the layout in docs/protocol.md. */
+ * truncation, and the layout in docs/internals/protocol.md. */
 #include "base/random.h"
 #include "membership/rules/limits.h"
 #include "membership/wire/probe_wire.h"
@@ -70,7 +70,8 @@ Test(probe_wire, round_trip_truncation_and_trailing_bytes) {
     }
 }
 
-/* Compares a PING with the layout in docs/protocol.md, so that a change of either is noticed. */
+/* Compares a PING with the layout in docs/internals/protocol.md, so that a change of either is
+ * noticed. */
 Test(probe_wire, a_ping_has_the_documented_bytes) {
     struct probe_message message = {
         .header = {MESSAGE_PING, 0x1112131415161718, 0x2122232425262728},

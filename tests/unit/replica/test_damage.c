@@ -250,7 +250,7 @@ Test(damage, a_key_without_an_intact_copy_fails_until_the_operator_gives_it_up) 
     REPLICAS_AWAIT(replicas_stats(0).ranges_unrecoverable == 1);
     cr_expect_eq(execute(HENGE_OP_GET, key, 0).outcome, HENGE_NOT_EXECUTED);
     cr_expect_eq(execute(HENGE_OP_GET, key + 1, 0).outcome, HENGE_DONE);
-    REPLICAS_AWAIT(strstr(status_of(0).advice, "replication.md#damaged-storage") != NULL);
+    REPLICAS_AWAIT(strstr(status_of(0).advice, "README.md#damaged-storage") != NULL);
 
     for (uint32_t i = 0; i < 3; i++) {
         replicas_close(&replicas.members[i]);

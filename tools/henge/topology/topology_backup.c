@@ -1,4 +1,4 @@
-/* topology_backup.c - `henge topology export` and `import`: see docs/backup.md. */
+/* topology_backup.c - `henge topology export` and `import`: see docs/replication/backup.md. */
 #include "admin/common/atomic_file.h"
 #include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"

@@ -195,10 +195,11 @@ void show_topology_loss(const json_t *plan, FILE *out) {
         return; /* there is no plan, or the daemon is older */
     }
     if (json_flag(plan, "may_be_rolled_back")) {
-        fputs("trusts the members' disks, which henge cannot verify because all have restarted.\n"
-              "If they are backups, it discards all later writes (see docs/backup.md).\n"
-              "Otherwise it ",
-              out);
+        fputs(
+            "trusts the members' disks, which henge cannot verify because all have restarted.\n"
+            "If they are backups, it discards all later writes (see docs/replication/backup.md).\n"
+            "Otherwise it ",
+            out);
     }
     if (latest_writes <= 0) {
         fputs("discards no acknowledged write: no range loses a majority of its owners\n", out);

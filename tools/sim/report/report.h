@@ -13,14 +13,15 @@ struct report_head {
 };
 
 /* Returns the report as JSON, or NULL if out of memory. A value that was not measured is null.
- * docs/simulator.md defines the fault set; a "healthy" node was never in it, and a "faulty" one
- * was. Clock steps, drift up to 1% and later-version messages are not faults. A "verdict" is a
- * node's own decision to declare a member dead. Distributions have median, p99, max and count,
- * taken over the samples.
+ * docs/benchmarking/simulator.md defines the fault set; a "healthy" node was never in it, and a
+ * "faulty" one was. Clock steps, drift up to 1% and later-version messages are not faults. A
+ * "verdict" is a node's own decision to declare a member dead. Distributions have median, p99, max
+ * and count, taken over the samples.
  *
  *   seed, nodes, profile, scenario  as requested
  *   replay, trace_hash        the command that reproduces the run; 16 hex digits
- *   requests                  failed and diverted ones (docs/simulator.md); null if `impact` is
+ *   requests                  failed and diverted ones (docs/benchmarking/simulator.md); null if
+ *                             `impact` is
  *   interrupted               a signal stopped the run; the other fields cover the time until then
  *   virtual_s, wall_s, events simulated and real duration; node steps and arrivals processed
  *   violations                the first 64: invariant, at_ms, node, about (may be null), text
@@ -74,10 +75,10 @@ struct report_head {
  *   packets_per_node_s, bytes_per_node_s
  *                             mean, and max for one node in one second. Includes streams and 52
  *                             bytes of encryption overhead per datagram, but no IP or UDP headers
- *   impact                    what a storage engine sees (docs/simulator.md); null if the run has
- *                             only a bootstrap
- *   copies                    moved copies and the highest load (docs/simulator.md); null if
- *                             `impact` is, and with a managed topology
+ *   impact                    what a storage engine sees (docs/benchmarking/simulator.md); null if
+ *                             the run has only a bootstrap
+ *   copies                    moved copies and the highest load (docs/benchmarking/simulator.md);
+ *                             null if `impact` is, and with a managed topology
  *   stream_bytes              of all nodes
  *   memory_bytes              tables, rings and records of all nodes at the end
  *   bytes_per_member          the same, divided by the square of the number of live nodes */

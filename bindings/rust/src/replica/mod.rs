@@ -102,7 +102,7 @@
 //! ```
 //!
 //! Then test real processes, with `tests/nemesis/run.py` from henge's repository. It needs etcd, a
-//! build of henge's programs, and a front end that behaves like the one below, which `docs/testing.md`
+//! build of henge's programs, and a front end that behaves like the one below, which `docs/internals/testing.md`
 //! specifies:
 //!
 //! ```sh

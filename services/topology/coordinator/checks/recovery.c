@@ -49,10 +49,11 @@ enum henge_status restore_check_recovery(const struct draft *draft) {
     if (name == NULL) {
         return HENGE_OK;
     }
-    return draft_refuse(draft, HENGE_REFUSED,
-                        "most owners of some keys, including %s, have started from backups, which "
-                        "would be discarded. To restore them, stop all members and run `henge "
-                        "topology import` for each (see docs/backup.md). To discard them, restart "
-                        "those members with an empty data_dir",
-                        name);
+    return draft_refuse(
+        draft, HENGE_REFUSED,
+        "most owners of some keys, including %s, have started from backups, which "
+        "would be discarded. To restore them, stop all members and run `henge "
+        "topology import` for each (see docs/replication/backup.md). To discard them, restart "
+        "those members with an empty data_dir",
+        name);
 }

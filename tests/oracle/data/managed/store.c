@@ -116,7 +116,7 @@ uint64_t store_step_epoch(uint64_t epoch) {
 }
 
 bool store_has_enabled_expiry(void) {
-    enum { FORMAT_FLAGS_AT = 5 }; /* docs/protocol.md */
+    enum { FORMAT_FLAGS_AT = 5 }; /* docs/internals/protocol.md */
     for (uint32_t i = store.swaps_count; i > 0; i--) {
         const struct simstore_swap swap = simstore_swap_at(&store, i);
         if (swap.is_applied && (swap.record[FORMAT_FLAGS_AT] & 1) != 0) {

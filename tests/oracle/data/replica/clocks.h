@@ -2,9 +2,9 @@
  *
  * In half of those seeds, one member's clock is wrong and all others are right. It jumps either way
  * by up to three weeks, whether the member is running or down. No key may then expire more than
- * five seconds early, as docs/expiry.md promises: half of that is allowed when a lifetime begins,
- * and half when it ends. In the other seeds, all clocks jump by seconds, and no key may expire
- * before some clock has passed its time. */
+ * five seconds early, as docs/replication/expiry.md promises: half of that is allowed when a
+ * lifetime begins, and half when it ends. In the other seeds, all clocks jump by seconds, and no
+ * key may expire before some clock has passed its time. */
 #ifndef TESTS_ORACLE_DATA_REPLICA_CLOCKS_H
 #define TESTS_ORACLE_DATA_REPLICA_CLOCKS_H
 
