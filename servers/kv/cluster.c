@@ -22,7 +22,8 @@ enum {
 
 static const char disk_refused[] =
     "the cluster has gone on without this member's data, which may have keys that were deleted "
-    "since; move the data_dir aside, and start with an empty one";
+    "since; move the data_dir aside and start with an empty one, or, to merge its keys anyway, as "
+    "when it is a backup, delete only its files NAME.store-*";
 
 /* --- Ownership and timestamps --- */
 /* Every write waits for a majority of its owners, but it is durable there only with a disk. */

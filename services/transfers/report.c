@@ -220,7 +220,13 @@ static bool is_former_owner(const struct henge_transfers *transfers,
     return is_missing(transfers, peer) && !peer_is_in_a_ring(peer);
 }
 
-/* The node has a majority, so no other condition explains why the store has none. */
+/* Evictions and leaves shrink the node's majority, but not the engine's quorum. */
+static bool lacks_owners(const struct henge_transfers *transfers) {
+    const size_t owners = henge_ring_members_count(transfers->rings[HENGE_RING_NEXT]);
+    return transfers->disk.id != 0 && transfers->has_had_peers && owners <= transfers->replicas / 2;
+}
+
+/* The node has a majority, so no other condition explains why the store cannot serve. */
 static void report_holders(struct henge_transfers *transfers) {
     struct henge_condition_state state = {0};
     char names[NAMES_BYTES] = "";
@@ -235,8 +241,15 @@ static void report_holders(struct henge_transfers *transfers) {
         CONDITION_REMEDY(&state, "restart them with their data, or if they are gone for good, run "
                                  "'henge evict' with their names, which gives up the writes that "
                                  "only they have");
+    } else if (lacks_owners(transfers) && roster_reaches_owners(transfers)) {
+        CONDITION_CAUSE(&state,
+                        "all keys are unavailable, because a quorum needs %u owners, and "
+                        "fewer remain in the ring",
+                        transfers->replicas / 2 + 1);
+        CONDITION_REMEDY(&state, "add members; an evicted one must start with an empty disk, or "
+                                 "as restored if it may have the only copy of some writes");
     }
-    const uint64_t holders = names[0] == '\0' ? 0 : hash64_text(names);
+    const uint64_t holders = state.cause[0] == '\0' ? 0 : hash64_text(state.cause);
     if (holders != transfers->reported_holders && post(transfers, STORE_HOLDERS_MISSING, &state)) {
         transfers->reported_holders = holders;
     }
@@ -254,7 +267,7 @@ static void describe_refusal(const struct henge_transfers *transfers,
                     "has been deleted",
                     transfers->env->config->name, reasons[transfers->disk.ruling]);
     CONDITION_REMEDY(state, "restart the member with an empty disk; or, to merge its keys anyway, "
-                            "start it once as restored (the transfers option is_restored)");
+                            "start it once as restored, in the way that the application provides");
 }
 
 void report_refusal(const struct henge_transfers *transfers) {

@@ -212,7 +212,7 @@ struct henge_transfers {
     char stalled_owners[HENGE_NAME_BYTES + 24]; /* as reported to the node */
     uint8_t reported_percent;                   /* likewise */
     uint64_t reported_blocker;
-    uint64_t reported_holders; /* a hash of the names in holders_missing; 0: it does not hold */
+    uint64_t reported_holders; /* a hash of the cause of holders_missing; 0: it does not hold */
     bool has_reported_refusal, has_reported_discard;
 
     /* own_marker.c and progress.c */

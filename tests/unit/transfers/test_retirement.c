@@ -104,6 +104,20 @@ Test(retirement, too_few_owners_are_no_refill) {
     expect_admitted_with_data(2);
 }
 
+Test(retirement, a_condition_says_that_evictions_have_left_no_quorum) {
+    form(3);
+    stores_stop(1);
+    stores_stop(2);
+    run(30 * SECOND);
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h1"), HENGE_OK);
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h2"), HENGE_OK);
+    run(60 * SECOND);
+    cr_expect(has_cause(0, "holders_missing", "a quorum needs 2 owners"));
+    start_empty(3, 0);
+    run(60 * SECOND);
+    cr_expect_null(condition_of(hosts[0].node, "holders_missing"));
+}
+
 Test(retirement, a_holder_that_awaits_its_retirement_has_no_vote) {
     form(3);
     stores_stop(2);
