@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# henge-practice.sh: sets up a shell for docs/operating/operations.md and docs/replication/backup.md.
+# henge-practice.sh: sets up a shell for docs/replication/operating.md and docs/replication/backup.md.
 # Source it with bash: `. henge-practice.sh`, or in a built checkout, `. examples/kv/practice.sh`.
 # It enters a new directory under $HOME, and defines these commands, in which NAME is kv1 to kv9:
 #

@@ -246,8 +246,8 @@ int tree_discard(struct tree *tree, uint64_t first, uint64_t last) {
 
 /* --- Migration --- */
 /* henge warns below 3 reserves, and rejects puts below one
- * (docs/operating/operations.md#a-full-disk). The file never shrinks, so a migration must stay well
- * above that. */
+ * (docs/replication/operating.md#a-full-disk). The file never shrinks, so a migration must stay
+ * well above that. */
 enum {
     RESERVE_SHARE = 20,
     RESERVE_BYTES_MAX = 512 * 1024 * 1024,

@@ -14,10 +14,10 @@ awk -F' *[|] *' '/^#/ { severity = "" }
     severity && $2 ~ /^`/ && $4 != "" {
         gsub("`", "", $2)
         print $2, severity ($3 == "" ? "" : " " $3)
-    }' docs/operating/health.md | sort >"$scratch/documented"
+    }' docs/reference/conditions.md | sort >"$scratch/documented"
 [ -s "$scratch/listed" ] || fail "no conditions were found"
 said=$(diff "$scratch/listed" "$scratch/documented") ||
-    fail "condition_list.h (<) and docs/operating/health.md (>) differ"
+    fail "condition_list.h (<) and docs/reference/conditions.md (>) differ"
 
 said=$(
     {

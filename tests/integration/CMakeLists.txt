@@ -126,7 +126,7 @@ henge_integration_test(web_page_storage TIER long
 henge_integration_test(top TIER ci SANITIZED long SCRIPT top.py)
 if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     foreach(page ring performance replication/scans replication/backup
-            operating/operations operating/daemon operating/configuration)
+            replication/operating operating/daemon operating/restarts operating/configuration)
         get_filename_component(name ${page} NAME)
         henge_integration_test(page_${name} TIER ci SCRIPT page.py ARGUMENTS docs/${page}.md)
         henge_needs_installed_tree(page_${name})
@@ -142,8 +142,10 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_needs_installed_tree(page_tutorial page_tutorial_whole page_tutorial_replication)
     henge_integration_test(page_tutorial_storage TIER ci TIMEOUT 900
         SCRIPT page.py ARGUMENTS docs/tutorial-storage.md)
-    henge_needs_installed_tree(page_tutorial_storage)
-    henge_waits(40 page_tutorial_storage)
+    henge_integration_test(page_procedures TIER ci TIMEOUT 900
+        SCRIPT page.py ARGUMENTS docs/operating/procedures.md)
+    henge_needs_installed_tree(page_tutorial_storage page_procedures)
+    henge_waits(40 page_tutorial_storage page_procedures)
     henge_integration_test(page_simulator TIER long
         SCRIPT page.py ARGUMENTS docs/benchmarking/simulator.md)
     henge_integration_test(page_benchmark_scenarios TIER long
@@ -177,7 +179,7 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_integration_test(bindings TIER ci SCRIPT bindings.sh)
     henge_integration_test(chaos TIER ci
         SCRIPT ${PROJECT_SOURCE_DIR}/tools/dev/chaos ARGUMENTS --nodes 6 --seconds 20)
-    henge_waits(20 chaos page_tutorial page_tutorial_replication page_operations page_backup page_daemon page_ring)
+    henge_waits(20 chaos page_tutorial page_tutorial_replication page_operating page_backup page_daemon page_restarts page_ring)
 endif()
 henge_integration_test(bench_limits TIER ci SANITIZED long SCRIPT bench_limits.sh)
 henge_integration_test(bench_clock TIER ci SCRIPT bench_clock.sh)

@@ -13,7 +13,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from harness import TOOLS  # noqa: E402
 from harness.daemons import DEADLINE_S, DaemonTest  # noqa: E402
 
-MANUAL = os.path.join(os.path.dirname(__file__), "../../docs/operating/operations.md")
+MANUAL = os.path.join(os.path.dirname(__file__), "../../docs")
 # Restarts a local daemon. `henge cluster` handles one at a time.
 FAKE_SSH = """#!/bin/sh -e
 exec 9>"$CLUSTER.lock"
@@ -109,14 +109,15 @@ class OkToStopTest(DaemonTest):
         self.assertRegex(done.stdout, r"(?s)^NOT SAFE .* n6: .*OWNERS")
 
     def test_rolling_restart_of_the_manual(self):
-        self.restart_all(0, "--managed -n 4 --zones a,b,c")
+        self.restart_all("replication/operating.md", "--managed -n 4 --zones a,b,c")
 
     def test_gossip_restart_of_the_manual(self):
-        self.restart_all(1, "-n 4 -- --ring-policy storage", members="n1 n2 n3 n4")
+        self.restart_all("operating/procedures.md", "-n 4 -- --ring-policy storage",
+                         members="n1 n2 n3 n4")
 
-    def restart_all(self, number, options, **variables):
-        with open(MANUAL) as file:
-            script = re.findall(r"```bash\n([^`]*ok-to-stop[^`]*)```", file.read())[number]
+    def restart_all(self, page, options, **variables):
+        with open(os.path.join(MANUAL, page)) as file:
+            [script] = re.findall(r"```bash\n([^`]*ok-to-stop[^`]*)```", file.read())
         directory = self.path("cluster")
         environment = dict(os.environ, PATH=f"{self.work}:{TOOLS}:{os.environ['PATH']}",
                            CLUSTER=directory, HENGE_CONTROL=directory + "/n1.sock", **variables)

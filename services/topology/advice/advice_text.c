@@ -183,7 +183,7 @@ static const struct wording {
         ". If the topology store was restored from a backup, it may discard every write since that "
         "backup"},
     [ADVICE_NOTE_DESTROYED] = {.is_caveat = true, .text =
-        ". If they have been destroyed, see docs/operating/operations.md#losing-several-members"},
+        ". If they have been destroyed, see docs/replication/operating.md#losing-several-members"},
     [ADVICE_NOTE_NETWORK] = {.is_caveat = true, .text =
         ". If an unreachable member still responds on its own host, repair the network first"},
 };

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Follows the runbook in docs/operating/operations.md by doing only what `henge status` advises.
+"""Follows the runbook in docs/replication/operating.md by doing only what `henge status` advises.
 
 Each scenario causes the situation of one row, on durable processes under writes. Where the row
 begins with a planned action, the scenario types that command. An Operator does the rest. The
@@ -29,7 +29,7 @@ from harness.waiting import until  # noqa: E402
 from infrastructure import EtcdStore, FileStore, OperatedCluster, Prometheus  # noqa: E402
 from site_operator import Operator  # noqa: E402
 
-MANUAL = ROOT / "docs/operating/operations.md"
+MANUAL = ROOT / "docs/replication/operating.md"
 SCENARIOS = {}
 FULL_SIZE, FULL_PARALLEL = 5, 3
 
