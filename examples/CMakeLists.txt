@@ -37,5 +37,7 @@ if(HENGE_INSTALL)
         DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development)
     install(DIRECTORY quorum DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development
         FILES_MATCHING PATTERN "*.[ch]" PATTERN README.md)
+    install(PROGRAMS quorum/practice.sh DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples/quorum
+        COMPONENT development)
     install(PROGRAMS check-redis DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development)
 endif()
