@@ -95,13 +95,15 @@ stop_client() {
     wait "$client_pid" 2>/dev/null || true
 }
 
+# A read is retried while there is no quorum, but not if the key is missing.
 check_keys() {
     local written found
     awk '$1 == 200 { print "url =", $2 }' client.log >acknowledged
     written=$(wc -l <acknowledged)
-    found=$(curl --silent --config acknowledged --write-out '\n' | grep -cx value)
+    found=$(curl --silent --fail --fail-early --retry 60 --retry-delay 1 \
+        --config acknowledged --write-out '\n' | grep -cx value)
     if [ "$written" -eq 0 ] || [ "$found" -ne "$written" ]; then
-        echo "only $found of $written keys can be read" >&2
+        echo "a key cannot be read; $found of $written were read before it" >&2
         return 1
     fi
     echo "all $written keys are intact"
