@@ -16,7 +16,8 @@ const struct henge_config_key admin_own_settings[OWN_SETTINGS + 1] = {
     {"control", "path; default $XDG_RUNTIME_DIR/henge-NAME.sock, or /tmp/henge-UID/NAME.sock",
      "Unix socket through which the henge command reaches this daemon."},
     {"log_level", "error | warn | info | debug; default info; reload",
-     "Minimum severity to log. Use debug for troubleshooting; it produces far more output."},
+     "Minimum severity to log. debug adds routine events, such as ring changes and successful "
+     "event handlers, but does not trace the protocol."},
     {"log_format", "text | json; default text; reload",
      "Log line format. Use json for log collectors."},
     {"http", "port | address:port; default none",

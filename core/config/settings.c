@@ -64,7 +64,8 @@ static const struct setting settings[] = {
     SETTING("role", role, label, "0..63 bytes", UNSET,
             "Application-defined role of this node, visible to all members."),
     SETTING("region", region, label, "0..63 bytes", UNSET,
-            "Region or data center of this node, visible to all members."),
+            "Region or data center of this node, visible to all members. Placement ignores it: "
+            "replicas are spread by zone alone."),
     SETTING("zone", zone, label, "0..63 bytes", UNSET,
             "Failure domain, such as a rack. Replicas of a key are spread across zones. Zone "
             "names must be unique across regions."),

@@ -22,8 +22,19 @@ for path in $(grep -ohE '(\./|`)(admin|tools|docs|servers|examples|tests|cmake|b
     compgen -G "$path" >/dev/null || fail "README or docs name $path, which is not there"
 done
 
+# The index lists every page, except those that only forward to another.
+for page in docs/*.md docs/*/*.md; do
+    [ "$page" = docs/README.md ] || grep -q '^This page has moved to ' "$page" ||
+        grep -qF "](${page#docs/})" docs/README.md || fail "docs/README.md does not list $page"
+done
+
+# The manual names the version that it describes.
+version=$(sed -n 's/^version = "\([0-9]*\.[0-9]*\)\..*/\1/p' bindings/python/pyproject.toml)
+grep -qF "describes henge $version," docs/README.md || fail "docs/README.md does not describe $version"
+grep -qF "find_package(henge $version)" docs/building.md || fail "docs/building.md does not ask for $version"
+
 # A command of the manual stands in a block that tests/integration/page.py types.
-untyped=$(awk '/^```sh$/ { on = 1 } /^```$/ { on = 0 } !on { print FILENAME ":" FNR ":" $0 }' "${pages[@]}" |
+untyped=$(awk '/^```(sh|mermaid)$/ { on = 1 } /^```$/ { on = 0 } !on { print FILENAME ":" FNR ":" $0 }' "${pages[@]}" |
     grep -E '^[^:]*:[0-9]*:    henged? ') && fail "no test types these: $untyped"
 
 for name in $(grep -oE '`[a-z0-9]+(_[a-z0-9]+){2,}`' SECURITY.md | tr -d '`'); do

@@ -75,7 +75,7 @@ class GuideRouter(DaemonTest):
         self.start(name, "--meta", f"port={server.listener.getsockname()[1]}")
 
     def start_router(self):
-        guide = (ROOT / "docs/embedding.md").read_text().split("## A replicated store")[0]
+        guide = (ROOT / "docs/embedding.md").read_text()
         blocks = re.findall(r"```c\n(.*?)```", guide, re.DOTALL)
         library = os.path.dirname(TOOLS)
         subprocess.run(["cc", "-Wall", "-Werror", "-xc", "-", f"-I{ROOT}/include", f"-L{library}",

@@ -1,6 +1,6 @@
 /* bench/cluster/results/results.h - a set of runs, grouped for tables and charts.
  *
- * A run is the JSON object that record.c builds; docs/benchmarking/README.md lists its fields. An
+ * A run is the JSON object that record.c builds; docs/reference/results.md lists its fields. An
  * axis is a parameter in which runs differ, and a point is the set of runs that agree on every
  * axis. The clock, the build and the machine count as parameters, so that unlike runs are never
  * averaged. What a scenario draws from its seed is not an axis: see drawn.h.

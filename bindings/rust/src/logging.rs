@@ -26,7 +26,7 @@ pub enum LogLevel {
     Warn = HENGE_LOG_WARN,
     /// A routine change.
     Info = HENGE_LOG_INFO,
-    /// Details of the protocol.
+    /// A few routine events. The protocol itself is not traced.
     Debug = HENGE_LOG_DEBUG,
 }
 

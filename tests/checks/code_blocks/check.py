@@ -6,8 +6,7 @@ A block is tested by the first of these that applies:
   - It is a step (tests/integration/walkthrough.py) of a page that a test in BUILD runs.
   - TESTED_ELSEWHERE names its test.
   - It is C, and is compiled together with the page's other C blocks. If they are fragments,
-    PAGE.c.in in this directory supplies their context, with one @BLOCK@ for each. A README's
-    context is named after its folder.
+    FOLDER-PAGE.c.in in this directory supplies their context, with one @BLOCK@ for each.
   - SYNTAX_CHECKS has a parser for its language.
 
 Exit codes: 0 passed, 1 failed.
@@ -53,7 +52,7 @@ def line_of(block: Token) -> int:
 
 
 def check_c(page: str, blocks: list[Token]) -> Iterator[str]:
-    name = Path(page).parent.name if page.endswith("/README.md") else Path(page).stem
+    name = page.removeprefix("docs/").removesuffix(".md").replace("/", "-")
     context = HERE / f"{name}.c.in"
     source = context.read_text() if context.exists() else "@BLOCK@" * len(blocks)
     if source.count("@BLOCK@") != len(blocks):

@@ -18,5 +18,5 @@ planted tutorial '1. Nested:\n\n   ```sh\n   true\n   ```' 1 "lines [3] are unte
 planted new '```sh\ntrue\n```\n```go\n```\n\n    indented' 1 "lines [1, 4, 7] are untested"
 planted new '```c\nint number = missing;\n```' 1 "do not compile"
 planted new '```python\nif\n```' 1 "invalid python"
-planted expiry '```c\n```\n```c\n```' 1 "for each of its 2 C blocks"
+planted transport '```c\n```\n```c\n```' 1 "for each of its 2 C blocks"
 finish
