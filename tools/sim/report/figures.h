@@ -5,6 +5,7 @@
 #include "tools/sim/impact/impact_result.h"
 #include "tools/sim/report/broadcast_measures.h"
 #include "tools/sim/report/copy_measures.h"
+#include "tools/sim/report/datagram_measures.h"
 #include "tools/sim/report/epoch_measures.h"
 #include "tools/sim/report/samples.h"
 
@@ -46,6 +47,7 @@ struct figures {
     uint64_t faulty_owners;
     uint64_t packets_per_node_s_milli;
     uint64_t bytes_per_node_s_mean, bytes_per_node_s_max; /* max: one node, one second */
+    struct datagram_counts datagrams;
     uint64_t stream_bytes;
     uint64_t memory_bytes;             /* of all nodes together, at the end */
     uint64_t bytes_per_member;         /* that, by hosts that are up squared */

@@ -31,6 +31,7 @@ struct measures {
     uint64_t bytes_max;
     uint64_t seconds, host_seconds; /* since the mark; of hosts that were up */
     struct distinct views;
+    struct datagram_counts datagrams;
 };
 
 static void on_step(void *context, struct sim *sim, uint32_t host) {
@@ -154,6 +155,7 @@ void measures_mark(struct measures *measures) {
     impact_measures_mark(measures->impact);
     epoch_measures_mark(measures->epochs);
     broadcast_measures_mark(measures->broadcasts);
+    datagram_measures_start(measures->sim, &measures->datagrams);
     for (uint32_t i = 0; i < measures->count; i++) {
         struct host_watch *watch = &measures->hosts[i];
         const struct sim_traffic *traffic = sim_traffic(measures->sim, i);
@@ -293,5 +295,6 @@ void measures_get(struct measures *measures, struct figures *out) {
         out->failed_ppm = (uint64_t)ceil(out->impact.requests.failed.mean * SIM_MILLION);
         out->diverted_ppm = (uint64_t)ceil(out->impact.requests.diverted.mean * SIM_MILLION);
     }
+    out->datagrams = measures->datagrams;
     get_traffic(measures, out);
 }

@@ -93,6 +93,16 @@ static json_t *broadcasts_json(const struct run_result *result, uint32_t nodes) 
     return object;
 }
 
+static json_t *datagrams_json(const struct datagram_counts *datagrams) {
+    json_t *object = json_object();
+    for (uint32_t type = 0; type < DATAGRAM_TYPES; type++) {
+        if (datagram_type_name(type) != NULL) {
+            set(object, datagram_type_name(type), datagrams->of_type[type]);
+        }
+    }
+    return object;
+}
+
 static json_t *topology_json(const struct figures *figures) {
     const struct epoch_counts *topology = &figures->topology;
     json_t *object = json_object();
@@ -128,6 +138,7 @@ static void set_recovery(json_t *object, const struct run_result *result) {
     json_object_set_new(object, "converged_ms", ms_json(result->converged_ms));
     json_object_set_new(object, "majority_ms", ms_json(result->majority_ms));
     json_object_set_new(object, "idle_ms", ms_json(result->idle_ms));
+    json_object_set_new(object, "uplink_calm_ms", ms_json(result->uplink_calm_ms));
     set(object, "uplink_percent", result->counts.uplink_percent);
 }
 
@@ -170,6 +181,7 @@ json_t *report_json(const struct report_head *head, const struct run_result *res
     json_object_set_new(object, "bytes_per_node_s",
                         json_pack("{s:I, s:I}", "mean", (json_int_t)figures->bytes_per_node_s_mean,
                                   "max", (json_int_t)figures->bytes_per_node_s_max));
+    json_object_set_new(object, "datagrams", datagrams_json(&figures->datagrams));
     json_object_set_new(object, "impact",
                         figures->has_impact ? impact_json(&figures->impact) : json_null());
     json_object_set_new(object, "copies",

@@ -32,6 +32,7 @@ struct report_head {
  *                             which do count in views_at_end and undetected
  *   majority_ms, idle_ms      likewise, how soon all nodes had a majority for good, and traffic was
  *                             near its idle level (I34); null if that was not so at the end
+ *   uplink_calm_ms            likewise, how soon every uplink was less than half full
  *   uplink_percent            the load offered to the fullest uplink, over ten periods near the end
  *   verdicts                  all verdicts; verdicts_on_down are those about hosts that are down,
  *                             verdicts_on_faulty those about faulty hosts that are up
@@ -75,6 +76,7 @@ struct report_head {
  *   packets_per_node_s, bytes_per_node_s
  *                             mean, and max for one node in one second. Includes streams and 52
  *                             bytes of encryption overhead per datagram, but no IP or UDP headers
+ *   datagrams                 how many all nodes have sent, by message type
  *   impact                    what a storage engine sees (docs/benchmarking/simulator.md); null if
  *                             the run has only a bootstrap
  *   copies                    moved copies and the highest load (docs/benchmarking/simulator.md);

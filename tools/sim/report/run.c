@@ -98,6 +98,7 @@ static void gather(struct run *run, uint64_t settled_ns, struct run_result *out)
     out->converged_ms = ms_after(settled_ns, out->counts.agreed_since_ns);
     out->majority_ms = ms_after(settled_ns, out->counts.majority_since_ns);
     out->idle_ms = ms_after(settled_ns, out->counts.idle_since_ns);
+    out->uplink_calm_ms = ms_after(settled_ns, out->counts.uplink_calm_since_ns);
     out->liveness_unjudged = checkers_liveness_unjudged(run->checkers);
     out->violations_count = checkers_violations_count(run->checkers);
     out->violations_kept = checkers_violations(run->checkers, &kept);

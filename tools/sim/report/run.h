@@ -25,6 +25,7 @@ struct run_result {
     bool is_converged;             /* all up hosts hold the same members and rings at the end */
     uint64_t converged_ms;         /* after the last action and the mark; UINT64_MAX: it is not */
     uint64_t majority_ms, idle_ms; /* likewise, until all have a majority, and traffic is idle */
+    uint64_t uplink_calm_ms;       /* and until every uplink is less than half full */
     struct figures figures;
     struct checkers_counts counts;
     struct violation violations[CHECKERS_KEPT];

@@ -132,6 +132,9 @@ static void judge_traffic(struct watch *watch, struct recovery *own) {
     own->is_busy = packets >= 2 * idle;
     const bool is_excessive = percent >= 50 || (own->is_busy && was_busy);
     watch->counts.uplink_percent = percent;
+    watch->counts.uplink_calm_since_ns =
+        percent >= 50 ? WATCH_NEVER
+                      : time_earlier(watch->counts.uplink_calm_since_ns, watch->now_ns);
     watch->counts.idle_since_ns =
         is_excessive ? WATCH_NEVER : time_earlier(watch->counts.idle_since_ns, watch->now_ns);
     if (is_excessive && has_idle_level(watch) &&

@@ -42,7 +42,8 @@ struct checkers_counts {
     uint64_t converged_after_ns;
     /* Since when all up hosts have a majority, and the traffic is near its idle level (I34). */
     uint64_t majority_since_ns, idle_since_ns;
-    uint64_t uplink_percent; /* the recent load of the fullest uplink */
+    uint64_t uplink_calm_since_ns; /* since when every uplink is less than half full */
+    uint64_t uplink_percent;       /* the recent load of the fullest uplink */
 };
 
 #endif
