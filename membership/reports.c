@@ -195,6 +195,8 @@ bool membership_report(struct membership *membership, const struct detector_repo
     case REPORT_PATH:
         if (is_current && fails_spot_check(member, report)) {
             owners_probe_failed(membership->owners);
+        } else if (is_current && report->number == 0) {
+            owners_path_restored(membership->owners, slot);
         }
         return true;
     case REPORT_PEER_ALIVE:

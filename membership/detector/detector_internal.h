@@ -178,6 +178,15 @@ struct stream_peers {
     uint32_t sequence;
 };
 
+/* When the latest sequence numbers were used (congestion.c). */
+struct sent_times {
+    struct sent_time {
+        uint32_t sequence; /* the first that was used at this time */
+        uint32_t us;       /* wraps around */
+    } entries[SENT_TIMES]; /* the latest first */
+    uint32_t count;
+};
+
 struct recent_hint {
     uint64_t name_hash;
     uint64_t until_ns; /* the entry is free after this time */
@@ -207,10 +216,10 @@ struct detector {
     struct detector_counters counters;
     uint64_t now_ns; /* the time of the current call */
     uint32_t sequence;
-    uint32_t sent_us[SENT_TIMES]; /* by sequence number, for the latest ones; wraps around */
-    struct rtt rtt_of_all;        /* across all peers; used for a peer that has not been measured */
-    uint64_t backlog_ns;          /* as capped by detector_backlog */
-    uint32_t contact_slot;        /* the peer whose message arrived last; 0 before the first */
+    struct sent_times sent_times;
+    struct rtt rtt_of_all; /* across all peers; used for a peer that has not been measured */
+    uint64_t backlog_ns;   /* as capped by detector_backlog */
+    uint32_t contact_slot; /* the peer whose message arrived last; 0 before the first */
 
     /* Schedule. */
     uint64_t next_period_ns;  /* TIME_NEVER if there is no peer to probe */
@@ -422,6 +431,10 @@ void congestion_sequence_used(struct detector *detector);
 void congestion_probed(struct detector *detector, const struct peer *peer);
 /* Call it for a known peer's own ACK. Returns true if its zone is to be reported as congested. */
 bool congestion_acked(struct detector *detector, const struct incoming *ack);
+/* These two take the index of a zone's budget. */
+void congestion_check_failed(struct detector *detector, uint32_t index);
+/* Returns whether the zone's latest answer is recent, and was timely. */
+bool congestion_is_ruled_out(const struct detector *detector, uint32_t index);
 /* The timeout that the congestion of the peer's zone calls for, or 0. */
 uint64_t congestion_timeout_ns(const struct detector *detector, const struct peer *peer);
 

@@ -1,4 +1,4 @@
-/* membership/detector/path_budget.c - what checks and verifications cost their zone's budget.
+/* membership/detector/path_budget.c - what checks and verifications cost, and which budget pays.
  *
  * A check draws all of its pings before it starts, so it never has to stop halfway. In the end,
  * only the pings that were lost on a working path stay spent. Those are a sign of congestion,
@@ -8,8 +8,18 @@
 /* Checks in a full reserve, beyond one for each peer. */
 enum { SPARE_CHECKS = 8 };
 
-uint32_t path_budget_index(const struct detector *detector, const struct detector_peer *known) {
+uint32_t path_budget_of_zone(const struct detector *detector, const struct detector_peer *known) {
     return repeat_budgets_find(&detector->paths.budgets, known->zone);
+}
+
+uint32_t path_budget_index(const struct detector *detector, uint32_t slot) {
+    const struct peers *peers = &detector->peers;
+    const uint32_t zone = path_budget_of_zone(detector, peers_known(peers, peers_at(peers, slot)));
+    return path_budget_is_congested(detector, BUDGET_OF_LATE_PEERS) &&
+                   !path_budget_is_congested(detector, zone) &&
+                   slot_flags_get(&detector->paths.late_peers, slot) != 0
+               ? BUDGET_OF_LATE_PEERS
+               : zone;
 }
 
 static uint32_t reserve_size(const struct detector *detector, uint32_t index) {
@@ -32,12 +42,20 @@ void path_budget_refund(struct detector *detector, uint32_t index, uint32_t lost
 }
 
 bool path_budget_allows(struct detector *detector, const struct peer *peer, uint32_t pings) {
-    const uint32_t index = path_budget_index(detector, peers_known(&detector->peers, peer));
+    const uint32_t index = path_budget_index(detector, peers_slot(&detector->peers, peer));
     return repeat_budget_allows(&detector->paths.budgets.of[index], pings,
                                 detector->settings.period_ns, detector->now_ns);
 }
 
+bool path_budget_is_congested(const struct detector *detector, uint32_t index) {
+    return repeat_budget_is_congested(&detector->paths.budgets.of[index], detector->now_ns);
+}
+
+bool path_budget_is_peer_congested(const struct detector *detector, uint32_t slot) {
+    return path_budget_is_congested(detector, path_budget_index(detector, slot));
+}
+
 bool path_budget_is_queued(const struct detector *detector, const struct peer *peer) {
-    const uint32_t index = path_budget_index(detector, peers_known(&detector->peers, peer));
+    const uint32_t index = path_budget_index(detector, peers_slot(&detector->peers, peer));
     return detector->now_ns < detector->paths.budgets.of[index].queued_until_ns;
 }

@@ -13,6 +13,7 @@ enum {
      * check spaces its pings further apart, so that they do not add to that burst. */
     UNHURRIED_TIMEOUTS = 4,
     CONNECTION_TIMEOUTS = 12, /* two of these leave time to retransmit a SYN */
+    /* The check after a wrong hint is answered, so no budget would limit a flood of those. */
     WRONG_HINTS_PER_PERIOD = 2,
     /* Streams across a broken path hang, and the probes need the others. */
     BUSY_STREAMS_MAX = DETECTOR_STREAM_PAYLOADS_MAX / 4,
@@ -80,8 +81,7 @@ bool path_checks_begin(struct detector *detector, uint32_t slot, enum path_check
                            PATH_CHECKS_MAX, sizeof(*checks->active), HENGE_MEMORY_MEMBER)) {
         return false;
     }
-    const struct peers *peers = &detector->peers;
-    const uint32_t budget = path_budget_index(detector, peers_known(peers, peers_at(peers, slot)));
+    const uint32_t budget = path_budget_index(detector, slot);
     /* A connection check follows an answer, not a loss. */
     if (cause != CHECK_FOR_CONNECTION && !path_budget_draw(detector, budget)) {
         return false;
@@ -171,8 +171,21 @@ static bool may_continue(struct detector *detector, struct path_check *check) {
     return check->has_tried_stream || detector->datagram_path.streamed == 0;
 }
 
+/* On a congested link, a connection that hangs is no sign of a firewall. */
+static void drop_congested_connections(struct detector *detector) {
+    struct path_checks *checks = &detector->paths.checks;
+    for (uint32_t i = checks->count; i-- > 0;) {
+        const struct path_check *check = &checks->active[i];
+        if (check->cause == CHECK_FOR_CONNECTION &&
+            path_budget_is_peer_congested(detector, check->slot)) {
+            (void)path_checks_end(detector, check->slot, false);
+        }
+    }
+}
+
 void path_checks_step(struct detector *detector) {
     const struct path_checks *checks = &detector->paths.checks;
+    drop_congested_connections(detector);
     for (uint32_t i = 0; i < checks->count; i++) {
         struct path_check *check = &checks->active[i];
         if (!is_ping_due(detector, check)) {

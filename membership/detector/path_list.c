@@ -6,6 +6,7 @@
 void paths_clear(struct detector *detector) {
     struct paths *paths = &detector->paths;
     slot_flags_clear(&paths->unreachable, detector->memory);
+    slot_flags_clear(&paths->late_peers, detector->memory);
     memory_release(detector->memory, paths->checks.active,
                    paths->checks.capacity * sizeof(struct path_check), HENGE_MEMORY_MEMBER);
     *paths = (struct paths){0};
@@ -72,9 +73,7 @@ bool paths_acked(struct detector *detector, uint32_t slot, bool is_by_stream) {
     const unsigned flags = flags_of(detector, slot);
     if (flags != 0 && (is_by_stream || (flags & PATH_FILTERED) == 0)) {
         set_flags(detector, slot, 0);
-        const struct peers *peers = &detector->peers;
-        const uint32_t budget =
-            path_budget_index(detector, peers_known(peers, peers_at(peers, slot)));
+        const uint32_t budget = path_budget_index(detector, slot);
         path_budget_refund(detector, budget, 0);
         path_retries_recovered(detector, budget, is_by_stream);
         if (!is_by_stream && (flags & (PATH_BROKEN | PATH_WAS_BROKEN)) != 0) {
@@ -124,7 +123,7 @@ static void forget(struct detector *detector, uint32_t slot, const struct detect
     (void)path_checks_end(detector, slot, false);
     if (flags != 0) {
         set_flags(detector, slot, 0);
-        path_budget_refund(detector, path_budget_index(detector, before), 0);
+        path_budget_refund(detector, path_budget_of_zone(detector, before), 0);
     }
     /* A restart is unlikely to have repaired the network, and a new member may be next to the
      * unreachable ones. */
@@ -158,11 +157,14 @@ void paths_peer_changed(struct detector *detector, uint32_t slot,
     }
     if (known != NULL && path_is_tracked(known)) {
         paths->tracked_count++;
-        paths->zones[path_budget_index(detector, known)].tracked_count++;
+        paths->zones[path_budget_of_zone(detector, known)].tracked_count++;
     }
     if (path_is_tracked(before)) {
         paths->tracked_count--;
-        paths->zones[path_budget_index(detector, before)].tracked_count--;
+        paths->zones[path_budget_of_zone(detector, before)].tracked_count--;
+    }
+    if (known == NULL || known->generation != before->generation) {
+        (void)slot_flags_set(&paths->late_peers, detector->memory, slot, 0);
     }
     if (paths->unreachable.count == 0 && paths->checks.count == 0) {
         return;
@@ -195,6 +197,7 @@ static void mark_unreachable(struct detector *detector, const struct path_check 
     set_flags(detector, check->slot,
               PATH_UNREACHABLE | (is_swept ? PATH_SWEPT : 0U) | (is_filtered ? PATH_FILTERED : 0U));
     path_retries_wake(detector);
+    congestion_check_failed(detector, check->budget);
     if (is_swept) {
         path_sweep_extend(&detector->paths.sweep);
     } else if (local_health_is_poor(&detector->health)) {

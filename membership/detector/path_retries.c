@@ -9,7 +9,9 @@
 
 enum {
     ROUNDS_PER_PERIOD = 2,
-    STREAM_PINGS = 4, /* what a connection costs */
+    CLEAR_RETRIES_PER_PERIOD = 10,
+    /* A connection costs as much as several pings, and helps only if datagrams stay blocked. */
+    STREAM_PERIODS = 8,
     PROBER_CANDIDATES = 8
 };
 
@@ -24,8 +26,11 @@ void path_retries_wake(struct detector *detector) {
 }
 
 void path_retries_recovered(struct detector *detector, uint32_t budget, bool is_by_stream) {
-    repeat_budget_answered(&detector->paths.budgets.of[budget], detector->settings.period_ns,
-                           detector->now_ns);
+    struct repeat_budget *paid = &detector->paths.budgets.of[budget];
+    repeat_budget_answered(paid, detector->settings.period_ns, detector->now_ns);
+    if (congestion_is_ruled_out(detector, budget)) {
+        (void)repeat_budget_reopen(paid, detector->now_ns);
+    }
     if (is_by_stream) {
         detector->paths.retries.stream_due_ns = 0;
     }
@@ -65,7 +70,8 @@ static void retry(struct detector *detector, struct flagged_slot entry) {
         return;
     }
     /* The jitter keeps this from falling on the same peer in every round. */
-    if (retries->inquiry_due_ns <= now_ns && (entry.flags & PATH_BROKEN) == 0) {
+    if (retries->inquiry_due_ns <= now_ns && (entry.flags & PATH_BROKEN) == 0 &&
+        !path_budget_is_peer_congested(detector, entry.slot)) {
         inquire(detector, entry.slot);
         retries->inquiry_due_ns = now_ns + period_ns + random_below(&detector->random, period_ns);
     }
@@ -91,15 +97,16 @@ static void retry_by_stream(struct detector *detector) {
     if (entry == NULL) {
         return;
     }
+    const bool is_filtered = (entry->flags & PATH_FILTERED) != 0;
     if (known_at(detector, entry->slot)->status == HENGE_ALIVE &&
-        path_budget_allows(detector, peers_at(&detector->peers, entry->slot), STREAM_PINGS)) {
+        (is_filtered || !path_budget_is_peer_congested(detector, entry->slot))) {
         if (!path_ping_by_stream(detector, entry->slot)) {
             return;
         }
         /* Nothing else can restore a filtered path. */
         const uint64_t period_ns = detector->settings.period_ns;
         retries->stream_due_ns =
-            detector->now_ns + ((entry->flags & PATH_FILTERED) != 0 ? period_ns / 2 : period_ns);
+            detector->now_ns + (is_filtered ? period_ns / 2 : STREAM_PERIODS * period_ns);
     }
     retries->stream_slot = entry->slot + 1U;
 }
@@ -108,18 +115,27 @@ static void retry_by_stream(struct detector *detector) {
 static const struct flagged_slot *next_in_zone(struct detector *detector, uint32_t index,
                                                uint32_t slot) {
     const struct flagged_slot *entry = next_from(detector, slot);
-    while (entry != NULL && path_budget_index(detector, known_at(detector, entry->slot)) != index) {
+    while (entry != NULL && path_budget_index(detector, entry->slot) != index) {
         entry = next_from(detector, entry->slot + 1U);
     }
     return entry;
 }
 
+/* Timely answers from other peers show that the silent ones are not behind a congested link, so
+ * their retries keep a higher rate than the budget's floor. */
+static bool is_retry_due(const struct detector *detector, uint32_t index) {
+    const struct paths *paths = &detector->paths;
+    const uint64_t now_ns = detector->now_ns, period_ns = detector->settings.period_ns;
+    return repeat_budget_due_ns(&paths->budgets.of[index], period_ns) <= now_ns ||
+           (congestion_is_ruled_out(detector, index) &&
+            paths->zones[index].retried_ns + period_ns / CLEAR_RETRIES_PER_PERIOD <= now_ns);
+}
+
 /* Continues the zone's round as far as its budget allows. */
 static void retry_zone(struct detector *detector, uint32_t index) {
     struct path_zone *zone = &detector->paths.zones[index];
-    struct repeat_budget *budget = &detector->paths.budgets.of[index];
     const uint64_t now_ns = detector->now_ns, period_ns = detector->settings.period_ns;
-    while (repeat_budget_due_ns(budget, period_ns) <= now_ns) {
+    while (is_retry_due(detector, index)) {
         const struct flagged_slot *entry = next_in_zone(detector, index, zone->retry_slot);
         if (entry == NULL && zone->next_round_ns <= now_ns) {
             zone->next_round_ns = now_ns + period_ns / ROUNDS_PER_PERIOD;
@@ -130,7 +146,9 @@ static void retry_zone(struct detector *detector, uint32_t index) {
             return;
         }
         zone->retry_slot = entry->slot + 1U;
-        repeat_budget_asked(budget, period_ns, now_ns);
+        zone->retried_ns = now_ns;
+        /* A retry at the higher rate is free. */
+        (void)repeat_budget_try(&detector->paths.budgets.of[index], 1, period_ns, now_ns);
         retry(detector, *entry);
     }
 }
@@ -146,6 +164,9 @@ void path_retries_step(struct detector *detector) {
     }
     for (uint32_t index = 0; index < detector->paths.budgets.count; index++) {
         retry_zone(detector, index);
+    }
+    if (path_budget_is_congested(detector, BUDGET_OF_LATE_PEERS)) {
+        retry_zone(detector, BUDGET_OF_LATE_PEERS);
     }
     retries->is_active = next_from(detector, 0) != NULL;
     retries->due_ns =

@@ -5,7 +5,8 @@
  * costs the same in a cluster of any size.
  *
  * The first path may have failed by chance or from overload, which a burst of replies would worsen.
- * So a sweep starts slowly, and speeds up with each broken path that it finds.
+ * So a sweep starts slowly, and speeds up with each broken path that it finds. The zones' budgets
+ * cannot do this: they refund answered pings, so they limit only the checks that fail.
  *
  * Poor local health slows the periodic probes down, for up to a minute after an outage. Between
  * sweeps, such a node therefore makes *spot checks*, at the rate at which a healthy one probes. So
@@ -125,10 +126,14 @@ static void begin_batch(struct detector *detector) {
         path_pacing_after(detector, ticks * detector->settings.period_ns / PATH_TICKS_PER_PERIOD);
     uint32_t started = 0;
     while (is_running(sweep) && started < batch && paths->checks.count < SWEEP_CHECKS_MAX) {
-        if (path_checks_begin(detector, advance(sweep), CHECK_FOR_SWEEP)) {
+        const uint32_t slot = advance(sweep);
+        /* A sweep that waited for the end of a congestion would only renew it. */
+        const bool is_skipped = path_needs_check(detector, slot) &&
+                                path_budget_is_queued(detector, peers_at(&detector->peers, slot));
+        if (is_skipped || path_checks_begin(detector, slot, CHECK_FOR_SWEEP)) {
             sweep->credit--;
             started++;
-        } else if (path_needs_check(detector, sweep->slot)) {
+        } else if (path_needs_check(detector, slot)) {
             return; /* the budget is exhausted, so this visit does not count */
         }
         sweep->remaining--;

@@ -100,13 +100,14 @@ struct path_retries {
 /* Round-trip times to a zone: see congestion.c. */
 struct zone_delay {
     uint32_t usual_us, standing_us;
-    /* The lead of late answers over timely ones, and the last one's peer and round-trip time. */
+    /* The lead of late answers over timely ones; the last one's peer, round trip and arrival. */
     uint16_t late_count, late_slot;
-    uint32_t late_us;
+    uint32_t late_us, late_at_us;
     uint8_t first_tries; /* consecutive periodic probes whose first ping was answered */
     bool is_probed;      /* that of the latest one has not been yet */
     uint64_t next_report_ns;
-    uint64_t doubted_ns; /* when a peer last needed a check */
+    uint64_t clear_until_ns; /* a while after the latest answer; 0 if that was late */
+    uint64_t doubted_ns;     /* when a peer last needed a check */
 };
 
 /* The peers that share a budget. */
@@ -114,18 +115,19 @@ struct path_zone {
     struct zone_delay delay;
     uint32_t tracked_count;
     uint32_t retry_slot; /* where the current round of retries continues */
-    uint64_t next_round_ns;
+    uint64_t next_round_ns, retried_ns;
 };
 
 /* Start with all zero. */
 struct paths {
     struct slot_flags unreachable;
+    struct slot_flags late_peers; /* 1 for each peer whose latest answer was late */
     struct path_checks checks;
     struct path_connections connections;
     struct path_sweep sweep;
     struct path_retries retries;
     struct repeat_budgets budgets;
-    struct path_zone zones[BUDGET_ZONES]; /* by the index of their budget */
+    struct path_zone zones[BUDGETS]; /* by the index of their budget */
     uint64_t lag_faded_ns;
     uint32_t strain_us;     /* the longest delay that was reported since the last step */
     uint32_t tracked_count; /* of the peers that are probed */
@@ -202,12 +204,16 @@ void path_retries_recovered(struct detector *detector, uint32_t budget, bool is_
 void path_retries_step(struct detector *detector);
 
 /* path_budget.c */
-uint32_t path_budget_index(const struct detector *detector, const struct detector_peer *known);
+/* Both return the index of a budget: that of the peer's zone, and the one that pays for it now. */
+uint32_t path_budget_of_zone(const struct detector *detector, const struct detector_peer *known);
+uint32_t path_budget_index(const struct detector *detector, uint32_t slot);
 /* Pays for a check. Returns false if the budget is exhausted. */
 bool path_budget_draw(struct detector *detector, uint32_t index);
 /* Refunds a check, except for the pings that were lost on a working path. */
 void path_budget_refund(struct detector *detector, uint32_t index, uint32_t lost_pings);
-/* Returns whether the peer's zone is congested, and has not gone silent. */
+bool path_budget_is_congested(const struct detector *detector, uint32_t index);
+bool path_budget_is_peer_congested(const struct detector *detector, uint32_t slot);
+/* Returns whether the peer's link is congested, and has not gone silent. */
 bool path_budget_is_queued(const struct detector *detector, const struct peer *peer);
 /* Pays for this many other pings, if the peer's zone is congested. */
 bool path_budget_allows(struct detector *detector, const struct peer *peer, uint32_t pings);

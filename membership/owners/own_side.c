@@ -3,10 +3,6 @@
 #include "base/mutant.h"
 #include "membership/state/owner_list.h"
 
-/* Between quorum checks while answers are late. A node still finds out within 15 periods that it
- * is in a minority. */
-enum { CONGESTED_PERIODS = 8 };
-
 void own_side_init(struct own_side *side) {
     const struct standing alone = {.has_majority = true, .lost_ns = TIME_NEVER};
     *side = (struct own_side){.cluster = alone, .role = alone, .history.current = SIDE_MAJORITY};
@@ -126,6 +122,11 @@ void own_side_answered(struct own_side *side, struct node_state *state,
     quorum_check_answered(&side->role.quorum_check, state, answer);
 }
 
+void own_side_reached(struct own_side *side, struct node_state *state, uint32_t slot) {
+    quorum_check_resume(&side->cluster.quorum_check, state, slot);
+    quorum_check_resume(&side->role.quorum_check, state, slot);
+}
+
 void own_side_prove(struct own_side *side, struct node_state *state, uint64_t since_ns) {
     struct quorum_check *check = &side->cluster.quorum_check;
     if (check->open == NULL && (check->result == NULL || check->result->started_ns < since_ns) &&
@@ -157,14 +158,11 @@ static uint64_t renewal_deadline(const struct own_side *side, const struct node_
         return TIME_NEVER;
     }
     const uint64_t period_ns = state->settings.probe_period_ns;
-    /* While late answers keep arriving, one more failed probe is no new evidence. */
-    const uint64_t earliest_ns = time_earlier(repeat_budgets_queued_until_ns(&state->budgets),
-                                              side->started_ns + CONGESTED_PERIODS * period_ns);
     if (check->result != NULL) {
         const uint64_t ended_ns = check->is_delayed ? side->renewed_ns : check->due_ns;
-        return time_later(earliest_ns, ended_ns + node_state_scaled_ns(state, period_ns));
+        return ended_ns + node_state_scaled_ns(state, period_ns);
     }
-    return side->wants_quorum_check ? earliest_ns : TIME_NEVER;
+    return side->wants_quorum_check ? 0 : TIME_NEVER;
 }
 
 /* True while a node without a majority has members that are ALIVE in its table but do not answer.
@@ -176,12 +174,14 @@ static bool contradicts_table(const struct quorum_check *check, const struct nod
 }
 
 static void start_check(struct standing *standing, struct node_state *state, enum group group,
-                        enum quorum_check_kind kind) {
-    /* A node that still claims a majority cannot wait for the budget. */
-    if (kind == QUORUM_CHECK_REPEAT && standing->has_majority) {
+                        enum quorum_check_kind kind, bool has_new_evidence) {
+    /* A node that is about to give up its claim gets a last chance, which cannot wait. */
+    if (kind == QUORUM_CHECK_REPEAT && belief_deadline(standing, state) != TIME_NEVER) {
         kind = QUORUM_CHECK_WHOLE;
     }
-    if (kind != QUORUM_CHECK_REPEAT || !standing->quorum_check.is_delayed) {
+    /* A delayed check continues, unless the claim of a majority has to be tested afresh. */
+    if (kind != QUORUM_CHECK_REPEAT || !standing->quorum_check.is_delayed ||
+        (has_new_evidence && standing->has_majority)) {
         quorum_check_start(&standing->quorum_check, state, group, kind);
     }
 }
@@ -204,17 +204,17 @@ static void renew_quorum_checks(struct own_side *side, struct node_state *state)
     const enum quorum_check_kind kind = may_screen  ? QUORUM_CHECK_SCREENED
                                         : is_repeat ? QUORUM_CHECK_REPEAT
                                                     : QUORUM_CHECK_WHOLE;
+    const bool has_new_evidence = side->wants_quorum_check;
     side->wants_quorum_check = false;
     side->renewed_ns = state->now_ns;
-    side->started_ns = starts ? state->now_ns : side->started_ns;
     if (starts) {
-        start_check(&side->cluster, state, electorate, kind);
+        start_check(&side->cluster, state, electorate, kind, has_new_evidence);
     } else {
         quorum_check_discard(&side->cluster.quorum_check, state);
     }
     /* A sample of the whole cluster may contain no member of a small role. */
     if (starts && list->groups[GROUP_ROLE].alive < list->groups[electorate].alive) {
-        start_check(&side->role, state, GROUP_ROLE, kind);
+        start_check(&side->role, state, GROUP_ROLE, kind, has_new_evidence);
     } else {
         quorum_check_discard(&side->role.quorum_check, state);
     }

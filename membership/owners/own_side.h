@@ -23,7 +23,6 @@ struct own_side {
     struct standing cluster, role;
     struct side_history history; /* in the whole cluster */
     uint64_t renewed_ns;         /* when the quorum checks were last started or discarded */
-    uint64_t started_ns;         /* when they were last started */
     uint64_t unverified_ns;      /* when it last lacked a majority; 0 once its return is verified */
     bool wants_quorum_check;
     bool presumes_minority; /* until that check has ended */
@@ -41,6 +40,8 @@ void own_side_paused(struct own_side *side, const struct node_state *state);
 void own_side_presume_minority(struct own_side *side);
 void own_side_answered(struct own_side *side, struct node_state *state,
                        const struct identity_answer *answer);
+/* Call this when a member that was unreachable has answered a ping. */
+void own_side_reached(struct own_side *side, struct node_state *state, uint32_t slot);
 
 /* The side in the electorate alone, which is what confirms the list of owners. */
 enum side own_side_among_voters(const struct own_side *side, const struct node_state *state);

@@ -146,6 +146,10 @@ void owners_probe_failed(struct owners *owners) {
     owners->side.wants_quorum_check = true;
 }
 
+void owners_path_restored(struct owners *owners, uint32_t slot) {
+    own_side_reached(&owners->side, owners->state, slot);
+}
+
 void owners_healed(struct owners *owners) {
     own_side_healed(&owners->side, owners->state);
 }

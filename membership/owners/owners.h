@@ -57,6 +57,8 @@ void owners_compared(struct owners *owners, uint32_t slot, const struct compared
 bool owners_accept_synced(const struct owners *owners, const struct update *update);
 /* A probe has failed in a way that may indicate a partition. */
 void owners_probe_failed(struct owners *owners);
+/* The member in `slot` was unreachable, and has answered a ping. */
+void owners_path_restored(struct owners *owners, uint32_t slot);
 /* Contact with running members has been restored. Call this before owners_member_changed. */
 void owners_healed(struct owners *owners);
 /* This process was paused for long enough to be declared dead. */

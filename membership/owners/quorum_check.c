@@ -53,6 +53,12 @@ void quorum_check_start(struct quorum_check *check, struct node_state *state, en
     check->is_screening = kind == QUORUM_CHECK_SCREENED && sample->count > SCREENING_SAMPLE;
 }
 
+void quorum_check_resume(struct quorum_check *check, struct node_state *state, uint32_t slot) {
+    if (check->is_delayed && repeat_budget_reopen(node_state_budget(state, slot), state->now_ns)) {
+        check->due_ns = time_earlier(check->due_ns, state->now_ns + RETRY_NS);
+    }
+}
+
 void quorum_check_answered(struct quorum_check *check, struct node_state *state,
                            const struct identity_answer *answer) {
     struct sample *sample = check->open;
@@ -66,6 +72,7 @@ void quorum_check_answered(struct quorum_check *check, struct node_state *state,
             if (member_at(state, sampled->slot)->record != NULL) {
                 repeat_budget_answered(node_state_budget(state, sampled->slot),
                                        state->settings.probe_period_ns, state->now_ns);
+                quorum_check_resume(check, state, sampled->slot);
             }
         }
     }
@@ -142,9 +149,21 @@ static bool continue_try(struct quorum_check *check, struct node_state *state,
     return is_complete;
 }
 
+static enum side side_by(const struct sample *sample, const struct node_state *state,
+                         enum group group) {
+    return side_of(state->owners->groups[group], sample_count_of(sample, state, group));
+}
+
 static bool shows_majority(const struct quorum_check *check, const struct node_state *state) {
-    return side_of(state->owners->groups[check->group],
-                   sample_count_of(check->open, state, check->group)) == SIDE_MAJORITY;
+    return side_by(check->open, state, check->group) == SIDE_MAJORITY;
+}
+
+/* Further answers can only improve the side that a check shows. So once that is as good as the one
+ * that the node already assumes, the remaining questions are not needed for safety. */
+static bool can_wait(const struct quorum_check *check, const struct node_state *state) {
+    const enum side assumed =
+        check->is_repeat ? side_by(check->result, state, check->group) : SIDE_MAJORITY;
+    return side_by(check->open, state, check->group) >= assumed;
 }
 
 /* The table accounts for the members that are no longer ALIVE, and will for their return. A
@@ -184,13 +203,16 @@ void quorum_check_step(struct quorum_check *check, struct node_state *state,
         check->is_screening = false;
         check->tries = 0;
     }
-    if (check->tries == QUORUM_CHECK_TRIES || awaited_count(check, state) == 0) {
+    const bool is_decided = shows_majority(check, state);
+    /* A node that is waiting to regain its majority need not wait for the stragglers. */
+    const bool is_regained = is_decided && check->tries > 0 && check->result != NULL &&
+                             side_by(check->result, state, check->group) != SIDE_MAJORITY;
+    if (check->tries == QUORUM_CHECK_TRIES || awaited_count(check, state) == 0 || is_regained) {
         finish(check, state);
         return;
     }
-    const bool is_decided = shows_majority(check, state);
     check->due_ns = state->now_ns + node_state_scaled_ns(state, suspicion_answer_ns(state));
-    if (continue_try(check, state, claim, is_decided || check->is_repeat)) {
+    if (continue_try(check, state, claim, can_wait(check, state))) {
         return;
     }
     if (is_decided) {

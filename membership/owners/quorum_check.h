@@ -8,14 +8,14 @@
  * A burst of answers can make an overloaded node miss its probes, which would start more checks. So
  * a large sample is screened first: if nearly all of its first few members answer, the check ends.
  *
- * A node that may wrongly claim a majority has to find out quickly. In two other cases it can
- * wait, so its questions are limited by the zones' budgets (repeat_budget.h):
+ * A node that may wrongly claim a majority has to find out quickly, so a check never waits while it
+ * could still show a worse side than the node assumes. After that, the zones' budgets
+ * (repeat_budget.h) limit its questions. If they run out:
  *
- * - The answers so far already show a majority. When the budget runs out, the check ends without
- *   the members that have had too few tries.
- * - The check is a *repeat*, by a node that has already given up its claim. It is *delayed* until
- *   the budget allows each question. Answers that are collected over a long time prove nothing,
- *   so if they add up to a majority, an ordinary check starts instead.
+ * - A check that already shows a majority ends, without the members that have had too few tries.
+ * - A *repeat* of a check that showed none is *delayed* until the budget allows each question.
+ *   Answers that are collected over a long time prove nothing, so if they add up to a majority, an
+ *   ordinary check starts instead.
  *
  * The question is an IDENTITY_QUERY, which every release answers. The result is local, and changes
  * no member's status. Gossip thread only. */
@@ -61,6 +61,9 @@ enum quorum_check_kind { QUORUM_CHECK_SCREENED, QUORUM_CHECK_WHOLE, QUORUM_CHECK
  * out of memory. O(members). */
 void quorum_check_start(struct quorum_check *check, struct node_state *state, enum group group,
                         enum quorum_check_kind kind);
+/* The member in `slot` has answered this node. Unless its zone is congested, a delayed check need
+ * not wait for that budget any longer. */
+void quorum_check_resume(struct quorum_check *check, struct node_state *state, uint32_t slot);
 void quorum_check_answered(struct quorum_check *check, struct node_state *state,
                            const struct identity_answer *answer);
 /* Sends the queries that are due, and ends the quorum check once all have answered or timed out. */

@@ -31,18 +31,16 @@ uint32_t repeat_budgets_index(struct repeat_budgets *budgets, uint32_t zone) {
     return budgets->count++;
 }
 
-uint64_t repeat_budgets_queued_until_ns(const struct repeat_budgets *budgets) {
-    uint64_t until_ns = 0;
-    for (uint32_t i = 0; i < budgets->count; i++) {
-        until_ns = time_later(until_ns, budgets->of[i].queued_until_ns);
-    }
-    return until_ns;
+bool repeat_budget_was_congested(const struct repeat_budget *budget, uint64_t period_ns,
+                                 uint64_t now_ns) {
+    return budget->congested_until_ns != 0 &&
+           now_ns <= budget->congested_until_ns + BUDGET_RESERVE_PERIODS * period_ns;
 }
 
 void repeat_budget_congested(struct repeat_budget *budget, uint64_t period_ns, uint64_t now_ns) {
     const uint64_t longest_ns = HOLD_PERIODS_MAX * period_ns;
     const uint64_t calm_ns = earlier_by(now_ns, budget->congested_until_ns);
-    if (budget->congested_until_ns == 0 || calm_ns > BUDGET_RESERVE_PERIODS * period_ns) {
+    if (!repeat_budget_was_congested(budget, period_ns, now_ns)) {
         budget->congested_since_ns = now_ns;
     } else if (calm_ns > longest_ns) {
         budget->congested_since_ns += calm_ns; /* a relapse continues where the last one ended */
@@ -79,15 +77,18 @@ void repeat_budget_answered(struct repeat_budget *budget, uint64_t period_ns, ui
     }
 }
 
-void repeat_budget_reopen(struct repeat_budget *budget, uint64_t now_ns) {
-    if (!repeat_budget_is_congested(budget, now_ns) && !MUTANT(ANSWERS_EARN_NOTHING)) {
-        budget->window_ns = 0;
+bool repeat_budget_reopen(struct repeat_budget *budget, uint64_t now_ns) {
+    if (repeat_budget_is_congested(budget, now_ns) || MUTANT(ANSWERS_EARN_NOTHING)) {
+        return false;
     }
+    budget->window_ns = 0;
+    return true;
 }
 
-bool repeat_budget_try(struct repeat_budget *budget, uint64_t period_ns, uint64_t now_ns) {
+bool repeat_budget_try(struct repeat_budget *budget, uint32_t count, uint64_t period_ns,
+                       uint64_t now_ns) {
     return repeat_budget_due_ns(budget, period_ns) <= now_ns &&
-           repeat_budget_take(budget, 1, period_ns, now_ns);
+           repeat_budget_take(budget, count, period_ns, now_ns);
 }
 
 bool repeat_budget_take(struct repeat_budget *budget, uint32_t count, uint64_t period_ns,

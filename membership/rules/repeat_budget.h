@@ -19,7 +19,8 @@
  * A zone whose answers are late is *congested* (detector/congestion.c). An answer then pays back
  * only its question, and the window also has to pay for what is otherwise free: verifications,
  * redundant gossip, deferred challenges and return notices. The reserve is locked too, but only
- * while answers keep arriving, because a congested link may fail completely.
+ * while answers keep arriving, because a congested link may fail completely. Work that is merely
+ * postponed must not all start when the congestion ends, so it is dropped or stays on the budget.
  *
  * The detector and gossip threads share no state, so each keeps the accounts for its own messages,
  * and the detector reports congestion to gossip. */
@@ -31,7 +32,10 @@
 
 enum {
     BUDGET_ZONES = 8, /* further zones share these budgets, which bounds the sum of the floors */
+    BUDGET_OF_LATE_PEERS = BUDGET_ZONES, /* an index: see detector/congestion.c */
+    BUDGETS,
     BUDGET_WINDOW = 16,
+    BUDGET_QUESTION_BYTES = 160, /* a ping with all headers; a larger message counts as several */
     BUDGET_RESERVE_PERIODS = 200
 };
 
@@ -44,7 +48,7 @@ struct repeat_budget {
 
 /* Start with all zero. */
 struct repeat_budgets {
-    struct repeat_budget of[BUDGET_ZONES];
+    struct repeat_budget of[BUDGETS];
     uint32_t zones[BUDGET_ZONES];
     uint32_t count;
 };
@@ -54,12 +58,13 @@ uint32_t repeat_budgets_index(struct repeat_budgets *budgets, uint32_t zone);
 
 /* The same, but a zone that has no budget yet gets one that it shares. */
 uint32_t repeat_budgets_find(const struct repeat_budgets *budgets, uint32_t zone);
-/* The latest queued_until_ns of any zone. */
-uint64_t repeat_budgets_queued_until_ns(const struct repeat_budgets *budgets);
 
 /* The zone's answers are late. It is then congested for two periods at first, and for up to 20 if
  * that goes on or recurs, so that the traffic can subside. */
 void repeat_budget_congested(struct repeat_budget *budget, uint64_t period_ns, uint64_t now_ns);
+/* Returns whether the zone is congested, or was within BUDGET_RESERVE_PERIODS. */
+bool repeat_budget_was_congested(const struct repeat_budget *budget, uint64_t period_ns,
+                                 uint64_t now_ns);
 /* An answer has arrived from the zone, so its link has not failed. */
 void repeat_budget_heard(struct repeat_budget *budget, uint64_t period_ns, uint64_t now_ns);
 static inline bool repeat_budget_is_congested(const struct repeat_budget *budget, uint64_t now_ns) {
@@ -71,11 +76,11 @@ uint64_t repeat_budget_due_ns(const struct repeat_budget *budget, uint64_t perio
 /* A question that could not wait for that time empties the window, but leaves no debt. */
 void repeat_budget_asked(struct repeat_budget *budget, uint64_t period_ns, uint64_t now_ns);
 void repeat_budget_answered(struct repeat_budget *budget, uint64_t period_ns, uint64_t now_ns);
-/* A regular probe of the zone was answered at the first try. The questions that went unanswered
- * were therefore not lost to congestion, and the window is refilled. */
-void repeat_budget_reopen(struct repeat_budget *budget, uint64_t now_ns);
-/* Takes one question from the window, if it is due. */
-bool repeat_budget_try(struct repeat_budget *budget, uint64_t period_ns, uint64_t now_ns);
+/* The zone answers again, so its window is refilled. Returns false if congestion forbids that. */
+bool repeat_budget_reopen(struct repeat_budget *budget, uint64_t now_ns);
+/* Takes `count` questions from the window, if one is due. */
+bool repeat_budget_try(struct repeat_budget *budget, uint32_t count, uint64_t period_ns,
+                       uint64_t now_ns);
 /* Takes `count` questions from the window, ahead of those that wait for repeat_budget_due_ns, and
  * on credit if need be. Returns false while the window is in debt. */
 bool repeat_budget_take(struct repeat_budget *budget, uint32_t count, uint64_t period_ns,

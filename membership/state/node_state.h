@@ -178,17 +178,22 @@ static inline uint64_t node_state_scaled_ns(const struct node_state *state, uint
     return state->is_overloaded ? OVERLOAD_FACTOR * wait_ns : wait_ns;
 }
 
+static inline bool node_state_is_in_other_zone(const struct node_state *state, uint32_t slot) {
+    return member_at(state, slot)->record->zone_number != member_own(state)->record->zone_number;
+}
+
 /* The budget of this member's zone. */
 static inline struct repeat_budget *node_state_budget(struct node_state *state, uint32_t slot) {
     const uint32_t zone = member_at(state, slot)->record->zone_number;
     return &state->budgets.of[repeat_budgets_index(&state->budgets, zone)];
 }
 
-/* Pays for a message that can wait if the member's zone is congested. Returns false if it must. */
-static inline bool node_state_may_repeat(struct node_state *state, uint32_t slot) {
+/* Pays for a message that can wait if the member's zone is congested, and is as large as `count`
+ * questions. Returns false if it must wait. */
+static inline bool node_state_may_repeat(struct node_state *state, uint32_t slot, uint32_t count) {
     struct repeat_budget *budget = node_state_budget(state, slot);
     return !repeat_budget_is_congested(budget, state->now_ns) ||
-           repeat_budget_try(budget, state->settings.probe_period_ns, state->now_ns);
+           repeat_budget_try(budget, count, state->settings.probe_period_ns, state->now_ns);
 }
 
 /* The wall clock, extrapolated from its last reading. */

@@ -32,8 +32,16 @@ henge_sim_test(sim_command TIER ci SANITIZED long
 henge_sim_test(sim_swarm_sample TIER quick PROGRAM henge_sim ARGUMENTS --swarm --seeds 30 --shrink 20)
 henge_sim_test(sim_thin_link TIER ci PROGRAM henge_sim
     ARGUMENTS --scenario thin-link --var HINTS=on --seeds 2 --shrink 0)
-henge_sim_test(sim_slow_and_lossy TIER ci PROGRAM henge_sim
-    ARGUMENTS --scenario slow-and-lossy --var POLICY=storage --shrink 0)
+henge_sim_test(sim_thin_link_large TIER ci SANITIZED long PROGRAM henge_sim
+    ARGUMENTS --scenario thin-link --nodes 90 --var HINTS=on --seeds 2 --shrink 0)
+foreach(policy cache storage)
+    henge_sim_test(sim_slow_and_lossy_${policy} TIER ci PROGRAM henge_sim
+        ARGUMENTS --scenario slow-and-lossy --var POLICY=${policy} --seeds 2 --shrink 0)
+endforeach()
+henge_sim_test(sim_thin_rack TIER ci PROGRAM henge_sim
+    ARGUMENTS --scenario ${CMAKE_CURRENT_SOURCE_DIR}/thin_rack.sim --seeds 5 --shrink 0)
+henge_sim_test(sim_late_bridge TIER ci PROGRAM henge_sim
+    ARGUMENTS --scenario ${CMAKE_CURRENT_SOURCE_DIR}/late_bridge.sim --shrink 0)
 henge_sim_test(sim_remote_site TIER ci PROGRAM henge_sim
     ARGUMENTS --scenario remote-site --seeds 3 --shrink 0)
 henge_seeds(seeds 300)

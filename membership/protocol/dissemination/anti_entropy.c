@@ -15,6 +15,8 @@ enum { FIRST_DIVISOR = 2, SOON_DIVISOR = 4 };
 /* The minimum interval between pulls while datagrams are blocked, since each may transfer most of
  * the table. */
 enum { STREAM_PULL_PERIODS = 3 };
+/* Of as many SYNCs as there are members, this many may cross a congested link. */
+enum { CONGESTED_SYNCS = 16 };
 
 void anti_entropy_init(struct anti_entropy *anti_entropy, struct memory *memory,
                        struct record_store *store) {
@@ -437,6 +439,15 @@ static void pull_from_streamed(struct anti_entropy *anti_entropy, struct node_st
     }
 }
 
+/* A pull may transfer the whole table, so if every node made one, the traffic would grow with the
+ * square of their number. A few can repair a zone behind a congested link, whose members then
+ * repair each other. */
+static bool leaves_sync_to_others(struct node_state *state, uint32_t slot) {
+    return node_state_is_in_other_zone(state, slot) &&
+           repeat_budget_is_congested(node_state_budget(state, slot), state->now_ns) &&
+           random_below(&state->random, table_size(&state->table)) >= CONGESTED_SYNCS;
+}
+
 void anti_entropy_step(struct anti_entropy *anti_entropy, struct node_state *state) {
     seek_successor(anti_entropy, state);
     pull_from_streamed(anti_entropy, state);
@@ -456,9 +467,10 @@ void anti_entropy_step(struct anti_entropy *anti_entropy, struct node_state *sta
         !token_bucket_take(&anti_entropy->budget, state->now_ns)) {
         return;
     }
-    const struct member *member = member_at(state, anti_entropy->wanted_slot);
+    const uint32_t slot = anti_entropy->wanted_slot;
+    const struct member *member = member_at(state, slot);
     anti_entropy->wanted_slot = NO_SLOT;
-    if (member->record == NULL) {
+    if (member->record == NULL || leaves_sync_to_others(state, slot)) {
         return;
     }
     /* Address generation 0, so that an incarnation that is not yet known here also accepts it. */

@@ -27,7 +27,9 @@ struct packet {
     size_t bytes;
     uint32_t ids[MESSAGE_UPDATES_MAX];
     uint32_t count;
-    bool has_own; /* an update of GOSSIP_OWN, such as a refutation */
+    /* The updates of GOSSIP_OWN, such as a refutation, with which it starts, and where they end. */
+    uint32_t own_count;
+    size_t own_bytes;
 };
 
 /* The transmission limit at the current cluster size (dissemination_bound.h). */
@@ -91,8 +93,16 @@ static void collect(struct gossip *gossip, struct node_state *state, struct pack
         wire_update_put(writer, &update);
         gossip->entries[id].round = gossip->round;
         packet->ids[packet->count++] = id;
-        packet->has_own |= gossip->entries[id].class == GOSSIP_OWN;
+        if (gossip->entries[id].class == GOSSIP_OWN) {
+            packet->own_count = packet->count;
+            packet->own_bytes = bytes_written(writer);
+        }
     }
+}
+
+static void put_count(uint8_t *message, uint32_t count) {
+    struct bytes_writer writer = bytes_writer_of(message + MESSAGE_HEADER_BYTES, 2);
+    bytes_put_u16(&writer, (uint16_t)count);
 }
 
 /* Fills a packet. This node's own updates and leaves may use all of it. While payloads are waiting,
@@ -106,8 +116,7 @@ static void fill(struct gossip *gossip, struct node_state *state, struct packet 
     struct message_header header = message_own_header(state, MESSAGE_GOSSIP);
     message_header_put(&writer, &header);
     bytes_put_u16(&writer, 0); /* the count, written below */
-    packet->count = 0;
-    packet->has_own = false;
+    packet->count = packet->own_count = 0;
     size_t quota = has_class(gossip, stage, GOSSIP_PAYLOAD)
                        ? capacity - capacity * STATUS_SHARE / STATUS_OF
                        : 0;
@@ -120,20 +129,22 @@ static void fill(struct gossip *gossip, struct node_state *state, struct packet 
         }
     }
     packet->bytes = bytes_written(&writer);
-    packet->message[MESSAGE_HEADER_BYTES] = (uint8_t)(packet->count & 0xff);
-    packet->message[MESSAGE_HEADER_BYTES + 1] = (uint8_t)(packet->count >> 8);
     ASSERT(!writer.failed);
 }
 
-static bool send_to(struct node_state *state, const struct packet *packet, uint32_t slot) {
+/* One copy in a zone is enough, so most can be left out while its link is congested. This node's
+ * own updates never are. */
+static bool send_to(struct node_state *state, struct packet *packet, uint32_t slot) {
     const struct member *member = member_at(state, slot);
-    /* One copy in a zone is enough, so most can be left out while its link is congested. */
-    if (!packet->has_own && member->record->zone_number != member_own(state)->record->zone_number &&
-        !node_state_may_repeat(state, slot)) {
+    const bool is_whole =
+        !node_state_is_in_other_zone(state, slot) || packet->own_count == packet->count ||
+        node_state_may_repeat(state, slot, 1 + (uint32_t)packet->bytes / BUDGET_QUESTION_BYTES);
+    if (!is_whole && packet->own_count == 0) {
         return true;
     }
-    return message_copy(state, packet->message, packet->bytes, &member->record->address,
-                        member_generation(member));
+    put_count(packet->message, is_whole ? packet->count : packet->own_count);
+    return message_copy(state, packet->message, is_whole ? packet->bytes : packet->own_bytes,
+                        &member->record->address, member_generation(member));
 }
 
 /* Returns true with this probability. */
@@ -233,8 +244,7 @@ static uint32_t wave_targets(struct gossip *gossip, struct node_state *state, st
 }
 
 /* Also sends the first wave to a DEAD member. This copy does not count toward the limit. */
-static void send_to_dead(struct gossip *gossip, struct node_state *state,
-                         const struct packet *packet) {
+static void send_to_dead(struct gossip *gossip, struct node_state *state, struct packet *packet) {
     uint32_t dead = targets_dead(state);
     if (dead != NO_SLOT && token_bucket_take(&gossip->bucket, state->now_ns)) {
         (void)send_to(state, packet, dead);
@@ -243,7 +253,7 @@ static void send_to_dead(struct gossip *gossip, struct node_state *state,
 
 /* Likewise sends it to reporters (targets.h). `targets` has space for twice its `count` entries. */
 static void send_to_reporters(struct gossip *gossip, struct node_state *state,
-                              const struct packet *packet, uint32_t *targets, uint32_t count) {
+                              struct packet *packet, uint32_t *targets, uint32_t count) {
     const uint32_t total = targets_add_reporters(state, targets, count);
     for (uint32_t i = count; i < total && token_bucket_take(&gossip->bucket, state->now_ns); i++) {
         (void)send_to(state, packet, targets[i]);

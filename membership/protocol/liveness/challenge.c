@@ -126,7 +126,7 @@ void challenges_step(struct challenges *challenges, struct node_state *state, ui
             due_ns = time_earlier(due_ns, report->due_ns);
         } else {
             challenges->is_watermark_wanted |= report->tries == CHALLENGE_TRIES;
-            if (report->tries < CHALLENGE_TRIES && !node_state_may_repeat(state, slot)) {
+            if (report->tries < CHALLENGE_TRIES && !node_state_may_repeat(state, slot, 1)) {
                 report->due_ns = state->now_ns + suspicion_answer_ns(state);
             } else if (report->tries < CHALLENGE_TRIES &&
                        challenge_send(state, slot, report->version)) {

@@ -49,7 +49,7 @@ void quiet_healing_step(struct quiet_healing *healing, struct node_state *state)
     for (; healing->unchallenged > 0; healing->unchallenged--) {
         const uint32_t slot = state->suspicions.entries[healing->unchallenged - 1].slot;
         /* On a congested link, a suspect has to wait for the usual challenges. */
-        if (slot != NO_SLOT && node_state_may_repeat(state, slot) &&
+        if (slot != NO_SLOT && node_state_may_repeat(state, slot, 1) &&
             !challenge_send(state, slot, member_at(state, slot)->version)) {
             return;
         }

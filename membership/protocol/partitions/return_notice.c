@@ -44,6 +44,8 @@ void return_notices_add(struct return_notices *notices, struct node_state *state
      * majority missed the restart, any later majority includes a member that says so. */
     const bool had_majority = has_earlier && entry->kind == NOTICE_RETURNED && entry->had_majority;
     const bool was_removed = has_earlier && entry->was_removed;
+    /* A member that is too busy to acknowledge may return many times, so the backoff continues. */
+    const uint8_t doublings = has_earlier ? entry->doublings : 0;
     entry = entry != NULL ? entry : take(notices, state);
     if (entry == NULL) {
         return;
@@ -54,6 +56,7 @@ void return_notices_add(struct return_notices *notices, struct node_state *state
     entry->was_removed |= was_removed;
     entry->had_majority |= had_majority;
     entry->tries = 0;
+    entry->doublings = doublings;
     entry->returned_ns = state->now_ns;
     entry->due_ns = state->now_ns +
                     random_below(&state->random, table_size(&state->table) * SPREAD_PER_MEMBER_NS);
@@ -121,8 +124,8 @@ static void transmit(struct return_notice *notice, struct node_state *state,
     older_peers_complete_notice(state, &update);
     if (token_bucket_take(&state->notices, state->now_ns) &&
         message_send_update(state, &update, address)) {
-        const int doublings = min_of((int)notice->tries, RETURN_NOTICE_DOUBLINGS);
-        notice->due_ns = state->now_ns + (state->settings.probe_period_ns / 4 << doublings);
+        notice->due_ns = state->now_ns + (state->settings.probe_period_ns / 4 << notice->doublings);
+        notice->doublings = (uint8_t)min_of(notice->doublings + 1, (int)RETURN_NOTICE_DOUBLINGS);
         notice->tries = (uint8_t)min_of(notice->tries + 1, RETURN_NOTICE_TRIES);
     } else {
         notice->due_ns = state->now_ns + NS_PER_S / NOTICES_PER_S;
@@ -140,19 +143,20 @@ void return_notices_contacted(struct return_notices *notices, struct node_state 
     }
 }
 
-/* A retransmission always needs the budget. */
+/* Only a notice's first attempt can be free. Otherwise all that have waited for the end of a
+ * congestion would renew it. */
 static void transmit_within_budget(struct return_notice *notice, struct node_state *state,
                                    const struct member *member) {
     const uint64_t period_ns = state->settings.probe_period_ns;
     const uint32_t slot = table_find(&state->table, notice->name_hash);
-    if (notice->tries == 0
-            ? node_state_may_repeat(state, slot)
-            : repeat_budget_try(node_state_budget(state, slot), period_ns, state->now_ns)) {
+    if (notice->doublings == 0
+            ? node_state_may_repeat(state, slot, 1)
+            : repeat_budget_try(node_state_budget(state, slot), 1, period_ns, state->now_ns)) {
         transmit(notice, state, &member->record->address);
     } else {
-        /* Spread out, so that they do not all start when the congestion ends. */
-        notice->due_ns = state->now_ns + period_ns +
-                         random_below(&state->random, period_ns << RETURN_NOTICE_DOUBLINGS);
+        notice->doublings = (uint8_t)max_of((int)notice->doublings, 1);
+        notice->due_ns = state->now_ns + period_ns / 4 +
+                         random_below(&state->random, period_ns / 4 << RETURN_NOTICE_DOUBLINGS);
     }
 }
 

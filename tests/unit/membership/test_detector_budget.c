@@ -1,6 +1,6 @@
 /* What node 0 repeats toward zones that are silent or late: membership/rules/repeat_budget.h. */
 #include "henge/members.h"
-#include "membership/rules/repeat_budget.h"
+#include "membership/detector/detector_internal.h"
 #include "tests/unit/membership/detector_world.h"
 #include <criterion/criterion.h>
 
@@ -58,7 +58,7 @@ static void run_long(uint32_t periods) {
 
 Test(budget, retries_fall_to_a_floor_and_speed_up_with_answers) {
     (void)cut(1, ZONES);
-    run_long(10);
+    run_long(15);
     const uint64_t before = world_counters(0).path_pings;
     run_long(20);
     const uint64_t pings = world_counters(0).path_pings - before;
@@ -72,6 +72,18 @@ Test(budget, a_second_fault_in_the_same_zone_is_found_as_quickly) {
     const uint64_t first_ns = cut(1, 2 * ZONES);
     run_long(300);
     cr_assert_leq(cut(1 + ZONES, 2 * ZONES), first_ns + PERIOD);
+}
+
+Test(budget, a_repaired_path_does_not_wait_for_those_that_stay_broken) {
+    (void)cut(1, 2 * ZONES);
+    const uint64_t lasting = cut_peers;
+    for (uint32_t peer = 1 + ZONES; peer < NODES; peer += 2 * ZONES) {
+        run_long(20);
+        (void)cut(peer, NODES);
+        cut_peers = lasting;
+        run_long(1);
+        cr_assert_eq(self->paths[peer + 1], 0);
+    }
 }
 
 Test(budget, a_link_that_keeps_failing_is_swept_each_time) {
@@ -102,16 +114,25 @@ static uint64_t hinted_probes_in(uint32_t periods) {
     return world_counters(0).hinted_sent - before;
 }
 
+/* The first ping of each periodic probe is lost, so the delay does not become usual. */
+static bool drops_first_tries(const struct world_sent *sent) {
+    const struct probe *periodic = &self->detector->probes[0];
+    return sent->from == 0 && sent->message.header.type == MESSAGE_PING &&
+           periodic->stage == PROBE_UNSENT;
+}
+
 Test(budget, late_answers_limit_hinted_probes_but_not_periodic_ones) {
     cr_assert_gt(hinted_probes_in(5), 20);
     cr_assert_eq(self->congestions, 0);
     world.latency_ns = 100 * NS_PER_MS;
+    world.drops = drops_first_tries;
     (void)hinted_probes_in(5);
     cr_assert_gt(self->congestions, 0);
     const uint64_t before = world_counters(0).probes_sent;
     cr_assert_leq(hinted_probes_in(10), UINT64_C(2) * ZONES);
     cr_assert_geq(world_counters(0).probes_sent - before, 9);
     world.latency_ns = LATENCY;
+    world.drops = NULL;
     run_long(25);
     cr_assert_gt(hinted_probes_in(5), 20);
 }
@@ -131,12 +152,12 @@ Test(budget, a_congested_link_that_fails_is_noticed_quickly) {
     cr_assert_eq(unreachable_count(), NODES - 1);
 }
 
-Test(budget, a_lasting_delay_becomes_usual) {
+Test(budget, a_delay_without_loss_becomes_usual) {
     world.latency_ns = 200 * NS_PER_MS;
-    run_long(180);
+    (void)hinted_probes_in(120);
     const uint32_t before = self->congestions;
     cr_assert_gt(before, 0);
-    run_long(60);
+    (void)hinted_probes_in(60);
     cr_assert_eq(self->congestions, before);
 }
 

@@ -167,6 +167,10 @@ Test(pictures, json_has_its_keys) {
         cr_expect(json_object_get(object, keys[i]), "%s", keys[i]);
     }
     cr_expect_eq(json_object_size(object), sizeof(keys) / sizeof(keys[0]));
+    json_t *datagrams = json_object_get(object, "datagrams");
+    cr_expect_gt(json_integer_value(json_object_get(datagrams, "GOSSIP")), 0);
+    cr_expect_gt(json_integer_value(json_object_get(datagrams, "PING")),
+                 json_integer_value(json_object_get(datagrams, "ACK")));
     json_t *detect = json_object_get(object, "detect_ms");
     cr_expect_gt(json_real_value(json_object_get(detect, "median")), 1000);
     cr_expect_eq(json_integer_value(json_object_get(detect, "count")), 7);

@@ -202,6 +202,28 @@ Test(notices, a_datagram_from_another_address_gets_the_notice_as_a_rate_limited_
     cr_assert_eq(replies->to, 9);
 }
 
+Test(notices, a_member_that_keeps_returning_without_acknowledging_is_not_flooded) {
+    form(3);
+    die_and_return(1);
+    run(20 * SECOND);
+    clear_sent();
+    die_and_return(1);
+    run(7 * SECOND);
+    cr_assert_eq(replies->count, 1);
+}
+
+Test(notices, one_that_has_waited_for_the_budget_is_not_postponed_for_long) {
+    form(13);
+    for_each(1, 12, die_and_return);
+    for (int i = 0; i < 30; i++) {
+        run(SECOND);
+        for (uint32_t n = 0; n < node->return_notices.count; n++) {
+            cr_assert_leq(node->return_notices.all[n].due_ns, self->now_ns + 9 * NS_PER_S);
+        }
+    }
+    cr_assert_eq(node->return_notices.count, 12);
+}
+
 Test(notices, each_notice_has_its_own_timer) {
     form(5);
     for (uint32_t i = 1; i <= 4; i++) {

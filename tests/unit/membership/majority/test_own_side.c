@@ -385,17 +385,55 @@ Test(own_side, an_empty_budget_does_not_delay_the_check_after_new_evidence) {
     cr_assert_eq(current_side(), SIDE_MINORITY);
 }
 
-Test(own_side, a_minority_finds_out_in_time_while_a_link_is_congested) {
+static void congest(void) {
+    const struct detector_report report = {.kind = REPORT_CONGESTED, .slot = slot_of(1)};
+    (void)membership_report(node, &report, self->now_ns);
+}
+
+Test(own_side, congestion_does_not_delay_the_check_after_new_evidence) {
     form(21);
-    for (uint32_t second = 0; second < 18; second++) {
-        const struct detector_report report = {.kind = REPORT_CONGESTED, .slot = slot_of(1)};
-        (void)membership_report(node, &report, self->now_ns);
+    for (uint32_t i = 1; i <= 3; i++) {
+        congest();
         fail_probe();
-        run(SECOND);
-        if (second == 2) {
-            cr_assert_eq(queries(), SCREENING_SAMPLE);
-            for_each(1, 20, silence);
-        }
+        run(2 * SECOND);
+        cr_assert_eq(queries(), i * SCREENING_SAMPLE);
     }
-    cr_assert_not(membership_has_majority(node));
+    for_each(1, 20, silence);
+    congest();
+    fail_probe();
+    run(SCREENING_MS + CHECK_MS);
+    cr_assert_eq(current_side(), SIDE_MINORITY);
+}
+
+Test(own_side, an_unclear_side_is_rechecked_cheaply_until_it_gets_worse) {
+    form(61);
+    for_each(1, 37, silence);
+    for (int i = 0; i < 20 && current_side() != SIDE_UNCLEAR; i++) {
+        fail_probe();
+        run(4 * SECOND);
+    }
+    clear_sent();
+    for (int i = 0; i < 10; i++) {
+        congest();
+        fail_probe();
+        run(2 * SECOND);
+    }
+    cr_assert_eq(current_side(), SIDE_UNCLEAR);
+    cr_assert_lt(queries(), 15 * QUORUM_CHECK_SAMPLE);
+    for_each(38, 60, silence);
+    fail_probe();
+    run(SECOND + CHECK_MS);
+    cr_assert_eq(current_side(), SIDE_MINORITY);
+}
+
+Test(own_side, a_restored_path_resumes_a_delayed_check) {
+    lose_majority_of_21();
+    for (uint32_t i = 1; i <= 20; i++) {
+        peers[i].is_silent = i <= 3;
+    }
+    const struct detector_report report = {
+        .kind = REPORT_PATH, .slot = slot_of(20), .generation = peers[20].generation};
+    (void)membership_report(node, &report, self->now_ns);
+    run(3 * SECOND / 4);
+    cr_assert(membership_has_majority(node));
 }

@@ -3,7 +3,9 @@
  *
  * A node that cannot reach a live owner, although a third member reaches both, has raised
  * members_unreachable within 30 periods, or soon after it must have noticed (routes.h) if that is
- * later. From ten periods after the last cut, no node has that warning. */
+ * later. If the third member has only just joined the sides of a partition, they may take longer
+ * to find each other, and then have ten periods. From ten periods after the last cut, no node has
+ * that warning. */
 #include "tools/sim/checkers/checker.h"
 #include "tools/sim/checkers/routes/routes.h"
 #include <stdlib.h>
@@ -12,8 +14,9 @@ enum { WARNING_PERIODS = 30 };
 
 struct warnings {
     struct path_warning {
-        uint64_t broken_ns; /* since when the node has had broken paths; 0: it has none */
-        uint64_t raised_ns; /* when it last had the warning */
+        uint64_t broken_ns;  /* since when the node has had broken paths; 0: it has none */
+        uint64_t raised_ns;  /* when it last had the warning */
+        uint64_t revived_ns; /* when it first saw a DEAD member return, since the last action */
     } * hosts;
 };
 
@@ -27,6 +30,15 @@ static void deinit(struct watch *watch, void *state) {
     struct warnings *own = state;
     (void)watch;
     free(own->hosts);
+}
+
+static void on_change(struct watch *watch, void *state, const struct sight *sight) {
+    struct warnings *own = state;
+    struct path_warning *warning = &own->hosts[sight->host];
+    if (sight_enters(sight, HENGE_ALIVE) && sight->change->before_status == HENGE_DEAD &&
+        warning->revived_ns <= watch->last_act_ns) {
+        warning->revived_ns = watch->now_ns;
+    }
 }
 
 static void on_step(struct watch *watch, void *state, uint32_t host) {
@@ -76,7 +88,10 @@ static void on_sample(struct watch *watch, void *state) {
     }
     for (uint32_t host = 0; host < watch->hosts_count; host++) {
         if (!incident_is_member(watch, host) ||
-            own->hosts[host].raised_ns > watch->incidents.current.links_ns) {
+            own->hosts[host].raised_ns > watch->incidents.current.links_ns ||
+            own->hosts[host].revived_ns +
+                    ROUTES_ADAPT_PERIODS * time_later(watch->period_ns, NS_PER_S) >
+                watch->now_ns) {
             continue;
         }
         const uint32_t owner = indirect_owner(watch, host);
@@ -92,5 +107,6 @@ const struct checker checker_warnings = {.number = 29,
                                          .state_bytes = sizeof(struct warnings),
                                          .init = init,
                                          .deinit = deinit,
+                                         .on_change = on_change,
                                          .on_step = on_step,
                                          .on_sample = on_sample};
