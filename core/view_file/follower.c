@@ -211,9 +211,10 @@ static enum henge_status read_extension(struct henge_follower *follower, struct 
     enum henge_status status = HENGE_OK;
     if (fstat(fd, &file) == 0 && S_ISREG(file.st_mode) && file.st_size > 0 &&
         file.st_size <= VIEW_EXTENSION_BYTES_MAX) {
-        out->size = (size_t)file.st_size;
-        out->bytes = memory_alloc_zeroed(&follower->memory, out->size, HENGE_MEMORY_MEMBER);
+        out->bytes =
+            memory_alloc_zeroed(&follower->memory, (size_t)file.st_size, HENGE_MEMORY_MEMBER);
         if (out->bytes != NULL) {
+            out->size = (size_t)file.st_size;
             (void)read_at(follower, fd, 0, out->bytes, out->size);
         } else {
             status = HENGE_NO_MEMORY;

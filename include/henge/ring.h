@@ -126,14 +126,16 @@ HENGE_PUBLIC size_t henge_ring_walk(const struct henge_ring *ring, uint64_t hash
  * Returns HENGE_NO_SLOT if no owner is up, or if `count` is 0.
  *
  * The caller measures the loads, and load_by_slot must cover every slot of the ring. A good value
- * for load_max is about 1.25 times the mean load. If members have different weights, divide each
- * load by the member's weight (docs/ring.md). This applies consistent hashing with bounded loads
- * (Mirrokni, Thorup and Zadimoghaddam, SODA 2018) to a single request; ownership does not change.
+ * for load_max is 1.25 times the mean load, plus 1, since no load is below 0. If members have
+ * different weights, divide each load by the member's weight (docs/ring.md). This applies
+ * consistent hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, SODA 2018) to a single
+ * request; ownership does not change.
  *
  * The owners are those of henge_ring_walk, so `count` may exceed HENGE_ROUTE_OWNERS_MAX. The bound
  * holds for a hot key only if it has enough of them, so pass SIZE_MAX if any member can serve any
- * key. The walk stops at the first owner that qualifies. With such a count, it may use 16 KiB of
- * stack, and libraries before 0.7.0 return HENGE_NO_SLOT. [wait-free] */
+ * key. The walk stops at the first owner that qualifies, and visits them all if none does. With
+ * such a count, it may use 17 KiB of stack, and libraries before 0.7.0 return HENGE_NO_SLOT.
+ * [wait-free] */
 HENGE_PUBLIC uint32_t henge_ring_pick(const struct henge_ring *ring, uint64_t hash, size_t count,
                                       const uint32_t *load_by_slot, uint32_t load_max);
 

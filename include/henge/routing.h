@@ -91,10 +91,10 @@ struct henge_owner {
      * never HENGE_OWNER_UP. */
     struct henge_endpoint endpoint;
     uint32_t flags;    /* HENGE_OWNER_*, as in a route */
-    uint32_t replaces; /* set only for a pending owner: see henge_route_pending */
+    uint32_t replaces; /* see henge_route_pending; undefined for a current owner */
 };
 
-/* A plain value that may be copied and kept after the section. */
+/* A plain value that may be copied and kept after the section. A batch of 32 takes 20 KiB. */
 struct henge_owners {
     uint32_t owners_count;
     uint32_t pending_count;
@@ -104,7 +104,8 @@ struct henge_owners {
 
 /* Finds everyone who must get a write: the owners and pending owners that henge_view_route lists,
  * with their flags and endpoints. It fails as henge_view_route does, and is faster than that
- * followed by henge_view_endpoint, especially for three replicas. [wait-free] */
+ * followed by henge_view_endpoint, especially for three replicas. It does not accept
+ * HENGE_LOCATE_NEARBY. [wait-free] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_view_locate_all(const struct henge_view *view, uint64_t hash, size_t replicas,
                       struct henge_owners *owners_out);

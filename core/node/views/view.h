@@ -54,9 +54,10 @@ struct henge_view {
     struct shared_nearby_table *nearby_table; /* one reference, or NULL: see view_nearby.h */
     uint64_t endpoints_digest;                /* the sum of the members' endpoint_digest_term */
     struct role_rings role_rings[HENGE_RING_ROLES_MAX];
-    struct view_set *set; /* which has published it, and will free it */
-    bool is_ring_pending; /* the members imply a newer ring, which has not been built yet */
-    uint32_t absences;    /* membership_absences; a change always publishes a new view */
+    struct view_set *set;         /* which has published it, and will free it */
+    bool has_sought_nearby_table; /* see view_nearby_update */
+    bool is_ring_pending;         /* the members imply a newer ring, which has not been built yet */
+    uint32_t absences;            /* membership_absences; a change always publishes a new view */
     uint32_t count;
     uint32_t self_slot;
     uint32_t slots;                /* copied from view_slots, to save an indirection */

@@ -24,7 +24,7 @@ static void fill_part(struct endpoint_table *table, const struct henge_view *vie
     }
 }
 
-/* If the views have the same members, only the chunks that they do not share can differ. */
+/* If the views have the same members, only the parts that they do not share can differ. */
 static void fill(struct endpoint_table *table, const struct henge_view *view,
                  const struct henge_view *before) {
     const bool is_update = before != NULL && before->view_slots == view->view_slots &&

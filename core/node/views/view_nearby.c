@@ -34,10 +34,11 @@ static struct shared_nearby_table *find_or_add(struct memory *memory,
 
 void view_nearby_update(struct memory *memory, struct shared_nearby_table **tables,
                         struct henge_view *view) {
-    if (!wants_table(view) || view->nearby_table != NULL ||
+    if (!wants_table(view) || view->has_sought_nearby_table ||
         !view_can_use_nearby_table(&view->endpoints)) {
         return;
     }
+    view->has_sought_nearby_table = true;
     struct shared_nearby_table *shared = find_or_add(memory, tables, &view->endpoints);
     if (shared != NULL) {
         shared->references++;

@@ -28,7 +28,8 @@ struct shared_nearby_table {
 /* Call it before the view is published. `before` may be NULL. */
 void view_nearby_inherit(struct henge_view *view, const struct henge_view *before);
 /* Gives the view a table if it wants one, from the list of its ring or by adding to it. Readers may
- * hold the view. If memory runs out, it does nothing, and a later call tries again. */
+ * hold the view. If memory runs out, this view does without, because each attempt passes over
+ * the ring. */
 void view_nearby_update(struct memory *memory, struct shared_nearby_table **tables,
                         struct henge_view *view);
 /* No reader may hold the view. Has no effect if it has no table. */

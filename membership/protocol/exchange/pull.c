@@ -216,7 +216,7 @@ static bool send_changes(struct node_state *state, const struct incoming_message
 }
 
 /* In a join burst, a seed gets hundreds of requests for its table, and other members one or two.
- * Only the former is worth a large snapshot. */
+ * A large snapshot is worth keeping only on the seed. */
 enum { POPULAR_REQUESTS = 4, SMALL_SNAPSHOT_BYTES = 64 * 1024 };
 
 /* The shared snapshot has the ages of DEAD members as of the time it was taken. */
@@ -262,7 +262,7 @@ static bool is_worth_keeping(const struct pulls *pulls, const struct node_state 
     /* In a join burst, it soon lacks more members than datagrams can supply. */
     return lacking <= RECORDS_DATAGRAMS_MAX * MESSAGE_UPDATES_MAX &&
            (payloads->entries[payloads->shared]->size <= SMALL_SNAPSHOT_BYTES ||
-            pulls->whole_requests == POPULAR_REQUESTS);
+            pulls->whole_requests >= POPULAR_REQUESTS);
 }
 
 /* The entry of the shared snapshot is kept until it expires, even without its content. */

@@ -282,6 +282,18 @@ Test(follower, recovers_from_every_failed_allocation) {
     }
 }
 
+Test(follower, survives_a_failed_allocation_for_the_extension) {
+    cr_assert_eq(write_running("isolated"), 0);
+    for (int64_t successes = 0; allocations_left < 0; successes++) {
+        henge_follower_destroy(followed.follower);
+        cr_assert_eq(henge_follower_create(followed.path, &allocator, &followed.follower),
+                     HENGE_OK);
+        allocations_left = successes;
+        const enum henge_status status = followed_refresh();
+        cr_assert_eq(status == HENGE_NO_MEMORY, allocations_left < 0);
+    }
+}
+
 Test(follower, has_a_writer_that_recovers_from_every_failed_allocation) {
     int result = ENOMEM;
     for (char name[] = "c"; result == ENOMEM; name[0]++) {

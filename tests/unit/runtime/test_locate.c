@@ -339,6 +339,16 @@ Test(three_zones, only_a_nearby_lookup_makes_a_node_or_follower_build_their_tabl
 }
 
 /* The kernel of the ring would hide a table that decides too few lookups. */
+Test(three_zones, a_nearby_table_that_does_not_fit_is_left_to_the_next_view) {
+    ask_nearby(view());
+    memory_fail_after(&world.memory, 0);
+    step(MS);
+    memory_fail_after(&world.memory, -1);
+    step(MS);
+    cr_expect_null(view()->nearby_table);
+    check_lookups(view(), 3, true);
+}
+
 Test(three_zones, the_nearby_table_decides_nearly_all_lookups_and_agrees_at_every_point) {
     enum { LOOKUPS = 20000 };
     ask_nearby(view());
@@ -405,8 +415,10 @@ Test(three_zones, any_allocation_of_a_nearby_table_may_fail) {
     ask_nearby(view());
     for (int allowed = 0; view()->nearby_table == NULL; allowed++) {
         cr_assert_lt(allowed, 100);
+        places[0].fields.generation++; /* each view makes one attempt */
+        announce(&places[0], HENGE_ALIVE);
         memory_fail_after(&world.memory, allowed);
-        step(MS);
+        publish();
         memory_fail_after(&world.memory, -1);
         check_lookups(view(), 3, true);
     }
