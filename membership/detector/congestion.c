@@ -193,7 +193,9 @@ bool congestion_is_ruled_out(const struct detector *detector, uint32_t index) {
 
 uint64_t congestion_timeout_ns(const struct detector *detector, const struct peer *peer) {
     const uint32_t index = path_budget_index(detector, peers_slot(&detector->peers, peer));
-    if (!path_budget_is_congested(detector, index)) {
+    /* Any burst can fill a thin link's queue again, and a probe would fail before that showed. */
+    if (!repeat_budget_was_congested(&detector->paths.budgets.of[index],
+                                     detector->settings.period_ns, detector->now_ns)) {
         return 0;
     }
     const uint64_t standing_ns = detector->paths.zones[index].delay.standing_us * NS_PER_US;

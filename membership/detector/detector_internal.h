@@ -435,7 +435,7 @@ bool congestion_acked(struct detector *detector, const struct incoming *ack);
 void congestion_check_failed(struct detector *detector, uint32_t index);
 /* Returns whether the zone's latest answer is recent, and was timely. */
 bool congestion_is_ruled_out(const struct detector *detector, uint32_t index);
-/* The timeout that the congestion of the peer's zone calls for, or 0. */
+/* The timeout that the recent congestion of the peer's zone calls for, or 0. */
 uint64_t congestion_timeout_ns(const struct detector *detector, const struct peer *peer);
 
 /* link_quality.c */

@@ -34,6 +34,10 @@ henge_sim_test(sim_thin_link TIER ci PROGRAM henge_sim
     ARGUMENTS --scenario thin-link --var HINTS=on --seeds 2 --shrink 0)
 henge_sim_test(sim_thin_link_large TIER ci SANITIZED long PROGRAM henge_sim
     ARGUMENTS --scenario thin-link --nodes 90 --var HINTS=on --seeds 2 --shrink 0)
+# The zone's rejoin hold ends two minutes after the fault, and its updates fill the link once more.
+henge_sim_test(sim_thin_link_rejoin TIER ci SANITIZED long PROGRAM henge_sim
+    ARGUMENTS --scenario thin-link --nodes 90 --var FOR=300 --var CUT=none --var LEFT=100
+        --seed 44 --shrink 0)
 foreach(policy cache storage)
     henge_sim_test(sim_slow_and_lossy_${policy} TIER ci PROGRAM henge_sim
         ARGUMENTS --scenario slow-and-lossy --var POLICY=${policy} --seeds 2 --shrink 0)
