@@ -98,7 +98,7 @@ static const char *topology_activity(const json_t *info) {
 static const char *topology_unsettled(const json_t *info) {
     const json_t *topology = json_object_get(info, "topology");
     if (!json_flag(topology, "is_managed")) {
-        return "the cluster has no managed topology; see 'henge topology init'";
+        return "the cluster has no managed topology; in gossip mode, use --stable instead";
     }
     if (json_number(topology, "down", 0) > 0) {
         return "members are down";
@@ -174,7 +174,8 @@ static const char *members_missing(const struct wait_options *options, const jso
     static char text[256];
     bool are_listed = true;
     if (!json_flag(roster, "is_managed")) {
-        return "the cluster has no managed topology; see 'henge topology init'";
+        return "the cluster has no managed topology; in gossip mode, 'henge explain NAME' shows a "
+               "member's state";
     }
     text[0] = '\0';
     for (int i = 0; i < options->names_count; i++) {
