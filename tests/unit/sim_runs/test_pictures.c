@@ -105,6 +105,15 @@ static json_t *report_of(const char *text) {
     return report_json(&head, &result);
 }
 
+Test(pictures, json_counts_the_datagrams_by_type) {
+    json_t *object = report_of("nodes 8\nduration 40\nat 20 crash 5\n");
+    json_t *datagrams = json_object_get(object, "datagrams");
+    cr_expect_gt(json_integer_value(json_object_get(datagrams, "GOSSIP")), 0);
+    cr_expect_gt(json_integer_value(json_object_get(datagrams, "PING")),
+                 json_integer_value(json_object_get(datagrams, "ACK")));
+    json_decref(object);
+}
+
 Test(pictures, json_has_its_keys) {
     static const char *const keys[] = {"seed",
                                        "replay",
@@ -167,10 +176,6 @@ Test(pictures, json_has_its_keys) {
         cr_expect(json_object_get(object, keys[i]), "%s", keys[i]);
     }
     cr_expect_eq(json_object_size(object), sizeof(keys) / sizeof(keys[0]));
-    json_t *datagrams = json_object_get(object, "datagrams");
-    cr_expect_gt(json_integer_value(json_object_get(datagrams, "GOSSIP")), 0);
-    cr_expect_gt(json_integer_value(json_object_get(datagrams, "PING")),
-                 json_integer_value(json_object_get(datagrams, "ACK")));
     json_t *detect = json_object_get(object, "detect_ms");
     cr_expect_gt(json_real_value(json_object_get(detect, "median")), 1000);
     cr_expect_eq(json_integer_value(json_object_get(detect, "count")), 7);
