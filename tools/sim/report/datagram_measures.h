@@ -13,7 +13,7 @@ struct datagram_counts {
 
 /* Adds every datagram from now on to `counts`, which must stay valid while the simulator runs. */
 void datagram_measures_start(struct sim *sim, struct datagram_counts *counts);
-/* The type's name in docs/internals/protocol.md, or NULL if simulated nodes do not send it as a datagram. */
+/* The message type's name, or NULL if simulated nodes do not send it as a datagram. */
 const char *datagram_type_name(uint32_t type);
 
 #endif
