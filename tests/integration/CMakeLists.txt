@@ -148,6 +148,11 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_waits(40 page_tutorial_storage page_procedures)
     henge_integration_test(page_simulator TIER long
         SCRIPT page.py ARGUMENTS docs/benchmarking/simulator.md)
+    henge_integration_test(page_histories TIER long
+        SCRIPT page.py ARGUMENTS docs/internals/histories.md)
+    henge_integration_test(page_replication_performance TIER long
+        SCRIPT page.py ARGUMENTS docs/replication/performance.md)
+    henge_needs_installed_tree(page_histories page_replication_performance)
     henge_integration_test(page_benchmark_scenarios TIER long
         SCRIPT page.py ARGUMENTS docs/benchmarking/scenarios.md)
     henge_needs_installed_tree(page_benchmark_scenarios)
