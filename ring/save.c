@@ -1,4 +1,4 @@
-/* ring/save.c - serializes and loads rings. docs/ring.md describes the format.
+/* ring/save.c - serializes and loads rings. docs/internals/file-formats.md has the format.
  *
  * Slots differ between nodes, so the encoding uses each member's rank in name order instead. Points
  * with equal tokens are ordered by name, so the saved (token, rank) points are sorted as integers.

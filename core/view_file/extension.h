@@ -1,8 +1,8 @@
 /* core/view_file/extension.h - a second file, for what format 1 of a view file cannot express.
  *
  * Released followers reject any addition to the view file itself. The extension is a list of typed
- * records, of which a follower skips those that it does not know; docs/followers.md has the layout.
- * It exists only while it has a record.
+ * records, of which a follower skips those that it does not know; docs/internals/file-formats.md
+ * has the layout. It exists only while it has a record.
  *
  * The publisher replaces it before each state that it writes, and a follower reads it after each
  * new state. A current extension is therefore never older than the state, whereas a leftover is.

@@ -1,4 +1,5 @@
-/* core/view_file/format.h - the layout of a view file, which docs/followers.md specifies.
+/* core/view_file/format.h - the layout of a view file, which docs/internals/file-formats.md
+ * specifies.
  *
  *     header | state | copy of the state | members | topology | rings
  *              '-- overwritten in place --'

@@ -1,5 +1,12 @@
 /* majority.c - takes a starting node through its phases, and confirms changes of the list while it
- * has a majority. Connects list_changes.h, replacements.h, own_side.h and versions.h. */
+ * has a majority. Connects list_changes.h, replacements.h, own_side.h and versions.h.
+ *
+ *     ALONE --meets a member--> FETCHING --merges a comparable list, or no peer has one--> INFORMED
+ *                                   ^------ sees a newer list, or an older cluster's ---------'
+ *
+ * Until it is first informed, a node without a saved list cannot tell who is new, and lets every
+ * owner vote. It claims no majority if the first peer with a list has none. Nodes that found a
+ * cluster by mistake do claim one, until they meet a node that has the real list. */
 #include "base/min_max.h"
 #include "base/mutant.h"
 #include "membership/owners/owners_internal.h"

@@ -17,7 +17,9 @@
  *          u8   bit 0: it has a weight; bit 1: it is confirmed; bit 2: it is replaced
  *
  * It adds no member to a list. It completes those that are restored from elsewhere, so that a
- * restart changes no vote. Gossip thread only. */
+ * restart changes no vote. A list that was saved without it has no age, and yields to the
+ * majority's, unless that cluster is younger than all of its members and has fewer than a majority
+ * of them. Gossip thread only. */
 #ifndef MEMBERSHIP_OWNERS_SAVED_VOTES_H
 #define MEMBERSHIP_OWNERS_SAVED_VOTES_H
 

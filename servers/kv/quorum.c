@@ -12,10 +12,10 @@
  * therefore runs only one at a time. So that a busy key is not limited to one operation per round
  * trip, the one that runs is the last of a *batch*, and its result also answers the others.
  *
- * Of the rules under "With quorums" in docs/transfers.md, kv implements 1, 2, 3 and 5, and leaves 4
- * and 6 to its operator. If two or more processes are on the minority side of a partition, they can
- * acknowledge writes until they notice it, and those are not visible until it heals. DEL counts the
- * keys that existed just before it deleted them. */
+ * Of the rules under "Quorums" in docs/storage-engines.md, kv implements 1, 2, 3 and 5, and leaves
+ * 4 and 6 to its operator. If two or more processes are on the minority side of a partition, they
+ * can acknowledge writes until they notice it, and those are not visible until it heals. DEL counts
+ * the keys that existed just before it deleted them. */
 #include "servers/kv/kv.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-"""The invariants of docs/internals/testing.md, as far as the control sockets and logs of daemons show them.
+"""The invariants of tools/sim/checkers, as far as the control sockets and logs of daemons show them.
 
 A Witness checks what must always hold at one process: at each of its events, and each time that it is asked.
 The Cluster checks what must come to hold once the faults have ended."""

@@ -140,7 +140,7 @@ if(TARGET mutant_protocol)
         endforeach()
     endfunction()
 
-    # Each invariant of docs/transfers.md.
+    # Each guarantee of docs/storage-engines.md.
     data_oracle_finds_each("" "" DELETES_WITHOUT_EVIDENCE RETURNS_WITHOUT_FETCHING
         FORMER_OWNERS_FORGOTTEN UNKNOWN_IS_EMPTY RESTART_FORGETS REFETCHES_EVERYTHING)
 

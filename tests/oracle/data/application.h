@@ -1,8 +1,8 @@
 /* tests/oracle/data/application.h - the store's use of henge/transfers.h.
  *
- * It follows rule 3 of docs/transfers.md, no more: it reads one source at a time, in order, and
- * stops after two that have the range. Otherwise it reads all of them and waits until none is down.
- * The naive variant reads all of them and ignores sources_down. */
+ * It follows rule 3 of docs/storage-engines.md, no more: it reads one source at a time, in order,
+ * and stops after two that have the range. Otherwise it reads all of them and waits until none is
+ * down. The naive variant reads all of them and ignores sources_down. */
 #ifndef TESTS_ORACLE_DATA_APPLICATION_H
 #define TESTS_ORACLE_DATA_APPLICATION_H
 

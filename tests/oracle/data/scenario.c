@@ -72,7 +72,7 @@ static void choose_parameters(struct parameters *chosen) {
     }
 }
 
-/* What docs/transfers.md asks of a quorum store. */
+/* What docs/storage-engines.md asks of a quorum store. */
 static void follow_quorum_rules(struct parameters *chosen) {
     chosen->uses_quorums = chosen->is_fenced = true;
     chosen->has_lone_writes = chosen->is_naive = false;

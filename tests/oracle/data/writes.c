@@ -18,7 +18,7 @@ bool writes_can_ask(const struct member *from, const struct member *to) {
            (!world.parameters.is_fenced || view_rings(from) == view_rings(to));
 }
 
-/* Rule 5 of docs/transfers.md: with quorums, only a member that sees a majority serves. */
+/* Rule 5 of docs/storage-engines.md: with quorums, only a member that sees a majority serves. */
 static bool accepts(const struct member *member, uint32_t key) {
     return view_is_replica(member, key) &&
            (!world.parameters.uses_quorums || henge_transfers_sees_majority(member->transfers));
@@ -32,7 +32,8 @@ bool writes_is_acknowledged(const struct owners *owners, member_set accepted) {
            set_count(accepted & owners->next) >= writes_quorum();
 }
 
-/* Rule 1 of docs/transfers.md: in the current ring, an owner counts only where it is complete. */
+/* Rule 1 of docs/storage-engines.md: in the current ring, an owner counts only where it is
+ * complete. */
 bool writes_is_acknowledged_for(uint32_t key, const struct owners *owners, member_set accepted) {
     const uint64_t hash = world.keys[key].hash;
     struct owners counted = *owners;

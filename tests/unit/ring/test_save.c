@@ -1,5 +1,6 @@
-/* tests/unit/ring/test_save.c - a saved ring has the format of docs/ring.md, and a loaded ring has
- * the same owners. The loader survives any bytes. The tests have an encoder of their own. */
+/* tests/unit/ring/test_save.c - a saved ring has the format of docs/internals/file-formats.md, and
+ * a loaded ring has the same owners. The loader survives any bytes. The tests have an encoder of
+ * their own. */
 #include "base/hash.h"
 #include "tests/support/cases.h"
 #include "tests/support/hooked_allocator.h"

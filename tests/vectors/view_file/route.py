@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Routes by a view file as docs/followers.md specifies, without libhenge, and checks routes.txt."""
+"""Routes by a view file as docs/internals/file-formats.md says, and checks routes.txt."""
 import ctypes
 import io
 import ipaddress

@@ -6,7 +6,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
-/* Returns NULL if out of memory. docs/benchmarking/simulator.md describes the fields. */
+/* Returns NULL if out of memory. docs/reference/results.md describes the fields. */
 json_t *impact_json(const struct impact_result *result);
 /* `ms` is the name of the unit of time. */
 void impact_print(const struct impact_result *result, const char *ms, FILE *out);

@@ -20,7 +20,7 @@ struct report_head {
  *
  *   seed, nodes, profile, scenario  as requested
  *   replay, trace_hash        the command that reproduces the run; 16 hex digits
- *   requests                  failed and diverted ones (docs/benchmarking/simulator.md); null if
+ *   requests                  failed and diverted ones (docs/reference/results.md); null if
  *                             `impact` is
  *   interrupted               a signal stopped the run; the other fields cover the time until then
  *   virtual_s, wall_s, events simulated and real duration; node steps and arrivals processed
@@ -77,9 +77,9 @@ struct report_head {
  *                             mean, and max for one node in one second. Includes streams and 52
  *                             bytes of encryption overhead per datagram, but no IP or UDP headers
  *   datagrams                 how many all nodes have sent, by message type
- *   impact                    what a storage engine sees (docs/benchmarking/simulator.md); null if
+ *   impact                    what a storage engine sees (docs/reference/results.md); null if
  *                             the run has only a bootstrap
- *   copies                    moved copies and the highest load (docs/benchmarking/simulator.md);
+ *   copies                    moved copies and the highest load (docs/reference/results.md);
  *                             null if `impact` is, and with a managed topology
  *   stream_bytes              of all nodes
  *   memory_bytes              tables, rings and records of all nodes at the end

@@ -1,5 +1,5 @@
 /* tools/sim/scenario/scenario.h - what happens in a run, as text that a user can write:
- * docs/benchmarking/simulator.md is the manual of the language, tools/sim/scenarios the examples.
+ * docs/benchmarking/scenarios.md is the manual of the language, tools/sim/scenarios the examples.
  *
  * A scenario becomes settings and a list of plain actions. Whatever it leaves to chance ("10
  * random") is drawn from the seed while it is read, so that the list is the whole truth about the

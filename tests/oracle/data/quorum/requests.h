@@ -1,5 +1,5 @@
-/* tests/oracle/data/quorum/requests.h - with --quorum, the store of gossip mode follows "With
- * quorums" in docs/transfers.md, and its clients also read and delete.
+/* tests/oracle/data/quorum/requests.h - with --quorum, the store of gossip mode follows
+ * "Quorums" in docs/storage-engines.md, and its clients also read and delete.
  *
  * Each write is a record, which a delete replaces with a tombstone. No quorum of complete owners
  * may lack an acknowledged record, or return a deleted one. */

@@ -2,7 +2,9 @@
  *
  * Once the nodes that a cut separates from an owner have had time to notice it (routes.h), under 1%
  * of their requests fail. That is a mean until the next change of the links or the members, and
- * over at least SAMPLES_MIN periods, so that one late probe in a small cluster does not decide. */
+ * over at least SAMPLES_MIN periods, so that one late probe in a small cluster does not decide.
+ * The minority of a complete partition is exempt, as is a node without hints that reaches no
+ * member. */
 #include "tools/sim/checkers/checker.h"
 #include "tools/sim/checkers/routes/routes.h"
 

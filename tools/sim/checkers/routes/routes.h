@@ -14,7 +14,9 @@ enum { ROUTES_ADAPT_PERIODS = 10 };
 bool routes_are_due(const struct watch *watch, uint64_t periods);
 /* Returns the number of running owners to which the host has no two-way link. */
 uint32_t routes_owners_lost(const struct watch *watch, uint32_t host);
-/* Returns the periods in which the host must find all of those owners. */
+/* Returns the periods in which the host must find all of those owners: 10, or 20 with 201 to 1,000
+ * members. Without hints, a host that has lost under a third of the owners gets two rounds of
+ * probes. */
 uint64_t routes_notice_periods(const struct watch *watch, uint32_t host);
 struct request_shares routes_shares(const struct watch *watch, uint32_t host);
 

@@ -7,7 +7,7 @@
 enum { CHECKERS_INVARIANTS = 34, CHECKERS_KEPT = 64, CHECKERS_TEXT_BYTES = 160 };
 
 struct invariant {
-    uint8_t number; /* from 1, as in docs/internals/testing.md */
+    uint8_t number; /* from 1, as in the name of its checker's file */
     bool is_liveness;
     const char *name;        /* "I8 no-false-death" */
     const char *description; /* one line */

@@ -4,6 +4,10 @@
  * An incident is everything that happens between two moments at which the cluster is settled: any
  * sequence of cuts, crashes, restarts, leaves, new members and evictions. A host is spared if it
  * has been in the majority (sides.h) throughout the incident. A quick restart does not end that.
+ * The majority has more than half of the owners, including those that are down, and its members
+ * reach each other directly. A cut is complete if no packet passes between its sides, and leaky if
+ * some member still reaches both. A network is quiet if it loses no packets, and delays them by at
+ * most 5 ms.
  *
  * Judging starts once a cluster in gossip mode has formed. It ends for good with a fault that gives
  * a death other legitimate causes, such as a pause or heavy loss, with an installed ring, or with

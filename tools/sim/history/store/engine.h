@@ -1,5 +1,5 @@
 /* tools/sim/history/store/engine.h - the storage engine in one simulated process. It moves data as
- * docs/transfers.md prescribes, and has no anti-entropy that could hide a mistake.
+ * docs/storage-engines.md prescribes, and has no anti-entropy that could hide a mistake.
  *
  * Each write adds a record to its key's row, as one bit, and copies merge by union. So a later
  * write never hides the loss of an earlier one. A delete replaces records with tombstones. The rows

@@ -1,5 +1,5 @@
-/* tools/sim/history/store/requests.h - quorum reads and writes, by the rules under "With quorums"
- * in docs/transfers.md. `via` is the engine that coordinates. A request takes no time. */
+/* tools/sim/history/store/requests.h - quorum reads and writes, by the rules under "Quorums"
+ * in docs/storage-engines.md. `via` is the engine that coordinates. A request takes no time. */
 #ifndef TOOLS_SIM_HISTORY_STORE_REQUESTS_H
 #define TOOLS_SIM_HISTORY_STORE_REQUESTS_H
 
