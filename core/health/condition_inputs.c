@@ -106,7 +106,8 @@ static uint32_t zone_load_percent(const struct ring_source *source, enum henge_r
 }
 
 /* A member receives the writes of both rings, so the worse one counts. The pass is O(members), so
- * the pause after it grows with the cluster: 80 s at 5,000 members. */
+ * the pause after it grows with the cluster: 40 to 120 s at 5,000 members. It differs between
+ * nodes, because those of one process would otherwise stall it together. */
 static void sample_zone_load(struct henge_node *node, uint64_t now_ns) {
     struct condition_inputs *inputs = &node->conditions.inputs;
     if (!inputs->is_zone_load_stale || now_ns < inputs->zone_load_due_ns) {
@@ -117,7 +118,8 @@ static void sample_zone_load(struct henge_node *node, uint64_t now_ns) {
                                        zone_load_percent(&source, HENGE_RING_NEXT));
     /* A dead member can drop out of the ring without a change to the member itself. */
     inputs->is_zone_load_stale = inputs->counters.dead > 0;
-    inputs->zone_load_due_ns = now_ns + 16 * NS_PER_MS * source.table->count;
+    const uint64_t member_us = 8000 + table_member(source.table, 0)->record->name_hash % 16000;
+    inputs->zone_load_due_ns = now_ns + member_us * NS_PER_US * source.table->count;
 }
 
 void condition_inputs_sample(struct henge_node *node, uint64_t now_ns) {

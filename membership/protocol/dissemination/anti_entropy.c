@@ -131,10 +131,15 @@ void anti_entropy_table_full(struct anti_entropy *anti_entropy, struct node_stat
     anti_entropy->full_until_ns = state->now_ns + longest_interval(state);
 }
 
+enum { RESUMING_TOGETHER = 250 };
+#define RESUMING_INTERVAL_NS (100 * NS_PER_MS)
+
 void anti_entropy_pause(struct anti_entropy *anti_entropy, const struct node_state *state,
                         uint64_t pause_ns) {
+    /* All members pause together, and most have a SYNC waiting by the end. */
+    const uint64_t turn = state->name_hash % table_size(&state->table) / RESUMING_TOGETHER;
     anti_entropy->paused_ns = state->now_ns;
-    anti_entropy->pause_ns = pause_ns;
+    anti_entropy->pause_ns = pause_ns + turn * RESUMING_INTERVAL_NS;
 }
 
 static uint64_t pause_end_ns(const struct anti_entropy *anti_entropy,
