@@ -11,6 +11,8 @@
 
 enum {
     REST_MS = 50,
+    SUBSCRIBE_US = 300, /* per node */
+    HEAR_US = 20,       /* likewise, so that reading the events takes a bounded share of a CPU */
     HEAR_MS = 250,
     SAMPLED_NODES = 1500,
     SATURATION_MS = 500,
@@ -85,18 +87,23 @@ static bool unsubscribe(uint32_t slot) {
     return descriptors_call(unsubscribe_here, slot);
 }
 
+/* Unpaced, the crew's threads would starve the runtimes until their nodes suspected each other. */
+static double subscribing_s(void) {
+    return cluster.slots * (SUBSCRIBE_US / 1e6);
+}
+
 void events_hear(uint32_t mask, void *context,
                  void (*hear)(void *context, uint32_t observer, const struct henge_event *event)) {
     listener.context = context;
     listener.hear = hear;
     listener.mask = mask;
-    if (!crew_run(subscribe, 0, cluster.slots, 0)) {
+    if (!crew_run(subscribe, 0, cluster.slots, subscribing_s())) {
         fail("events", "cannot subscribe to the events of every node");
     }
 }
 
 void events_ignore(void) {
-    (void)crew_run(unsubscribe, 0, cluster.slots, 0);
+    (void)crew_run(unsubscribe, 0, cluster.slots, subscribing_s());
     listener.hear = NULL;
 }
 
@@ -297,7 +304,8 @@ static bool is_sample_due(uint64_t sample_ms, uint64_t now_ns) {
 static void watch(uint32_t pause_ms, uint64_t sample_ms) {
     daemon_sleep_ms(pause_ms);
     const uint64_t now_ns = real_clock_ns();
-    if (listener.hear != NULL && now_ns - listener.heard_ns >= HEAR_MS * NS_PER_MS) {
+    const uint64_t hear_ns = time_later(HEAR_MS * NS_PER_MS, HEAR_US * NS_PER_US * cluster.slots);
+    if (listener.hear != NULL && now_ns - listener.heard_ns >= hear_ns) {
         listener.heard_ns = now_ns;
         hear_all();
     }
