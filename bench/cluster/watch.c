@@ -12,7 +12,6 @@
 enum {
     REST_MS = 50,
     SUBSCRIBE_US = 300, /* per node */
-    HEAR_US = 20,       /* likewise, so that reading the events takes a bounded share of a CPU */
     HEAR_MS = 250,
     SAMPLED_NODES = 1500,
     SATURATION_MS = 500,
@@ -304,8 +303,7 @@ static bool is_sample_due(uint64_t sample_ms, uint64_t now_ns) {
 static void watch(uint32_t pause_ms, uint64_t sample_ms) {
     daemon_sleep_ms(pause_ms);
     const uint64_t now_ns = real_clock_ns();
-    const uint64_t hear_ns = time_later(HEAR_MS * NS_PER_MS, HEAR_US * NS_PER_US * cluster.slots);
-    if (listener.hear != NULL && now_ns - listener.heard_ns >= hear_ns) {
+    if (listener.hear != NULL && now_ns - listener.heard_ns >= HEAR_MS * NS_PER_MS) {
         listener.heard_ns = now_ns;
         hear_all();
     }
