@@ -12,10 +12,10 @@
 static const struct {
     const char *row, *title;
 } headlines[] = {
-    {"crash: all have it DEAD", "Crash detection, last node"},
+    {"crash: all have it DEAD", "Crash: declared by all nodes"},
     {"crash: first has it DEAD", "Crash detection, first node"},
     {"scenario: requests.failed", "Share of requests that failed"},
-    {"scenario: detect_all_ms.median", "Crash detection, last node"},
+    {"scenario: detect_all_ms.median", "Crash: declared by all nodes"},
     {"scenario: flag_all_ms.median", "Crash flagged by all nodes"},
     {"scenario: undetected", "Undetected crashes, summed over nodes"},
     {"scenario: false_positives", "False positives"},

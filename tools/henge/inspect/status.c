@@ -76,7 +76,7 @@ static void draining_print(const json_t *names, FILE *out) {
     if (count > NAMES_SHOWN) {
         fprintf(out, " and %zu more", count - NAMES_SHOWN);
     }
-    fputs("; unready until 'henge activate' is run there\n", out);
+    fputs("; unready while draining ('henge activate' there would cancel it)\n", out);
 }
 
 static void transfers_print(const json_t *transfers, FILE *out) {
