@@ -13,7 +13,7 @@ static const struct {
     const char *row, *title;
 } headlines[] = {
     {"crash: all have it DEAD", "Crash: declared by all nodes"},
-    {"crash: first has it DEAD", "Crash detection, first node"},
+    {"crash: first has it DEAD", "Crash: declared by the first node"},
     {"scenario: requests.failed", "Share of requests that failed"},
     {"scenario: detect_all_ms.median", "Crash: declared by all nodes"},
     {"scenario: flag_all_ms.median", "Crash flagged by all nodes"},
