@@ -20,15 +20,13 @@ void library_load(struct library *library, const char *path) {
     LIBRARY_FUNCTIONS(FIND)
 }
 
-/* The count is not public. The two fields after it show where this release keeps it: up to 0.5.0,
- * a view had no endpoints before it. */
+/* The count is not public. The two fields after it show where this release keeps it: at the offset
+ * of the releases up to df456dd, at that of 063dab0, or at this version's. */
 uint32_t library_absences(const struct library *library, const struct henge_view *view) {
-    static const size_t shifts[] = {
-        offsetof(struct henge_view, role_rings) - offsetof(struct henge_view, endpoints), 0};
-    for (size_t i = 0; i < sizeof(shifts) / sizeof(shifts[0]); i++) {
+    static const size_t offsets[] = {364, 452, offsetof(struct henge_view, absences)};
+    for (size_t i = 0; i < sizeof(offsets) / sizeof(offsets[0]); i++) {
         uint32_t fields[3];
-        memcpy(fields, (const char *)view + (offsetof(struct henge_view, absences) - shifts[i]),
-               sizeof(fields));
+        memcpy(fields, (const char *)view + offsets[i], sizeof(fields));
         if (fields[1] == library->members_count(view) && fields[2] == library->view_self(view)) {
             return fields[0];
         }
