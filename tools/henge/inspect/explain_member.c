@@ -55,7 +55,8 @@ static void former_explain(const json_t *former, FILE *out) {
                 "It rejoins when it is restarted or becomes reachable again (last seen at %s).\n",
                 json_text(former, "address", "?"));
     } else {
-        fputs("If it should be a member again, restart it or run 'henge join HOST:PORT' on it.\n", out);
+        fputs("If it should be a member again, restart it or run 'henge join HOST:PORT' on it.\n",
+              out);
     }
 }
 
