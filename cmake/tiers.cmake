@@ -1,7 +1,8 @@
 # A test's tier says who runs it. Each tier is run together with those above it.
 #
 #   quick   ./tools/test, on a user's first visit. The test takes a few seconds of CPU at most, and
-#           needs only what `tools/setup --quick-tests` installs.
+#           needs only what `tools/setup --quick-tests` installs. Building counts too, so it must not
+#           be the only user of an expensive target such as henge_sim, which is linked with LTO.
 #   ci      .ci/run, for every change. This is the right tier for most other tests.
 #   long    tools/dev/long-tests, before a release. A file that only such tests use must say
 #           "Tier: long", or tools/dev/checks/test-files fails.

@@ -29,7 +29,7 @@ endforeach()
 add_dependencies(sim_tests henge)
 henge_sim_test(sim_command TIER ci SANITIZED long
     SCRIPT command.sh ARGUMENTS ${PROJECT_BINARY_DIR}/tools ${PROJECT_SOURCE_DIR})
-henge_sim_test(sim_swarm_sample TIER quick PROGRAM henge_sim ARGUMENTS --swarm --seeds 30 --shrink 20)
+henge_sim_test(sim_swarm_sample TIER ci PROGRAM henge_sim ARGUMENTS --swarm --seeds 30 --shrink 20)
 henge_sim_test(sim_thin_link TIER ci PROGRAM henge_sim
     ARGUMENTS --scenario thin-link --var HINTS=on --seeds 2 --shrink 0)
 henge_sim_test(sim_thin_link_large TIER ci SANITIZED long PROGRAM henge_sim
@@ -54,7 +54,7 @@ henge_sim_test(sim_saved_removal TIER ci PROGRAM henge_sim
     ARGUMENTS --scenario ${CMAKE_CURRENT_SOURCE_DIR}/saved_removal.sim --seeds 20 --shrink 0)
 
 # Histories of maintenance: their judge, and their command line.
-henge_unit_test(test_history_judge TIER quick SOURCES test_history_judge.c LINK sim_history)
+henge_unit_test(test_history_judge TIER ci SOURCES test_history_judge.c LINK sim_history)
 foreach(name quick-restarts missed-deployments cache-of-two new-names other-role foreign-disk)
     henge_sim_test(sim_history_${name} TIER ci SANITIZED long
         PROGRAM henge_sim ARGUMENTS --history --scenario ${name} --seeds 2)
@@ -63,7 +63,7 @@ henge_seeds(seeds 80)
 henge_sim_test(sim_history TIER ci PROGRAM henge_sim ARGUMENTS --history --seeds ${seeds})
 henge_sim_test(sim_history_command TIER ci SANITIZED long
     SCRIPT history.sh ARGUMENTS ${PROJECT_BINARY_DIR}/tools/henge-sim ${PROJECT_SOURCE_DIR})
-henge_unit_test(test_history_store TIER quick SOURCES test_history_store.c LINK sim_history)
+henge_unit_test(test_history_store TIER ci SOURCES test_history_store.c LINK sim_history)
 henge_sim_test(sim_store_histories TIER ci SANITIZED long
     PROGRAM henge_sim ARGUMENTS --history --store --seeds 20)
 henge_sim_test(sim_quorum_histories_some TIER ci SANITIZED long

@@ -22,9 +22,9 @@ target_link_options(data_oracle_objects PUBLIC LINKER:--wrap=henge_ring_hash) # 
 add_executable(data_oracle main.c)
 target_link_libraries(data_oracle PRIVATE data_oracle_objects replica transfers)
 
-henge_sim_test(data_oracle_sample TIER quick PROGRAM data_oracle ARGUMENTS --seeds 5)
+henge_sim_test(data_oracle_sample TIER ci PROGRAM data_oracle ARGUMENTS --seeds 5)
 foreach(mode managed replica)
-    henge_sim_test(data_oracle_${mode}_sample TIER quick
+    henge_sim_test(data_oracle_${mode}_sample TIER ci
         PROGRAM data_oracle ARGUMENTS --${mode} --seeds 3)
 endforeach()
 

@@ -3,6 +3,7 @@
 #include "base/random.h"
 #include "core/runtime/runtime_internal.h"
 #include "tests/support/hosts.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 #include <string.h>
 
@@ -152,7 +153,7 @@ Test(link_quality, broken_links_are_not_also_reported_as_loss) {
     cr_assert(has(0, "members_unreachable"));
 }
 
-Test(link_quality, moderate_loss_raises_nothing) {
+Test(link_quality, moderate_loss_raises_nothing, TIER_CI) {
     form(9, 0, 1);
     lose(lose_any, 10);
     expect_silence(600, 0);
@@ -198,7 +199,7 @@ static void expect_return(void) {
 }
 
 /* The longer faults last until the others have forgotten the dead members. */
-Test(link_quality, members_behind_a_firewall_report_their_death_and_do_not_refute_it) {
+Test(link_quality, members_behind_a_firewall_report_their_death_and_do_not_refute_it, TIER_CI) {
     static const struct {
         int size, inside, seconds;
     } cases[] = {{7, 2, 20}, {7, 3, 200}, {4, 2, 20}, {5, 1, 200}, {14, 2, 200}};
@@ -212,7 +213,7 @@ Test(link_quality, members_behind_a_firewall_report_their_death_and_do_not_refut
 
 /* In a larger cluster, polling the others takes longer. A node that meanwhile fetches the member
  * table over TCP finds its death there, and refutes it. */
-Test(link_quality, an_early_refutation_does_not_start_the_poll_again) {
+Test(link_quality, an_early_refutation_does_not_start_the_poll_again, TIER_CI) {
     for (int i = 0; i < 4; i++) {
         form_as(NOWHERE, 1 + i / 2, (uint64_t)i + 1,
                 i % 2 == 0 ? HENGE_RING_POLICY_CACHE : HENGE_RING_POLICY_STORAGE);
