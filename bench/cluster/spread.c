@@ -19,8 +19,13 @@ static struct {
     uint64_t begin_ms;
     double delays_ms[NODES_MAX + SPARE]; /* one per report; sorted by spread_wait */
     uint32_t heard, expected;
+    double suspicion_ms;        /* until the first node suspected the subject; NAN: none has */
     uint32_t suspected, failed; /* events about other members: false alarms */
 } spread;
+
+static double event_delay_ms(const struct henge_event *event) {
+    return event->time_ms > spread.begin_ms ? (double)(event->time_ms - spread.begin_ms) : 0;
+}
 
 static void hear(void *context, uint32_t observer, const struct henge_event *event) {
     (void)context;
@@ -29,9 +34,9 @@ static void hear(void *context, uint32_t observer, const struct henge_event *eve
         spread.failed += event->type == HENGE_MEMBER_FAILED;
     } else if (event->type == spread.type && observer != spread.subject &&
                spread.heard < NODES_MAX + SPARE) {
-        const bool is_later = event->time_ms > spread.begin_ms;
-        spread.delays_ms[spread.heard++] =
-            is_later ? (double)(event->time_ms - spread.begin_ms) : 0;
+        spread.delays_ms[spread.heard++] = event_delay_ms(event);
+    } else if (event->type == HENGE_MEMBER_SUSPECTED && event->time_ms >= spread.begin_ms) {
+        spread.suspicion_ms = fmin(spread.suspicion_ms, event_delay_ms(event));
     }
 }
 
@@ -42,6 +47,7 @@ static void spread_begin(uint32_t subject, enum henge_event_type type) {
     spread.type = type;
     node_name(subject, spread.name);
     spread.heard = 0;
+    spread.suspicion_ms = (double)NAN;
     spread.begin_ms = clock_wall_ms();
 }
 
@@ -131,6 +137,7 @@ void phase_update(void) {
 /* Each subject in turn crashes, and restarts under the same name. */
 void phase_crash(void) {
     double first_s[TURNS_MAX], median_s[TURNS_MAX], last_s[TURNS_MAX], back_s[TURNS_MAX];
+    double suspicion_s[TURNS_MAX];
     const uint32_t crashes = cluster.options.crashes;
     phase_begin("crash");
     spread.suspected = spread.failed = 0;
@@ -141,6 +148,7 @@ void phase_crash(void) {
         node_stop(spread.subject, false);
         spread_wait(others, "Crash detection");
         first_s[turn] = delay_ms(0) / 1000;
+        suspicion_s[turn] = spread.suspicion_ms / 1000;
         median_s[turn] = delay_ms(0.5) / 1000;
         last_s[turn] = delay_ms(1) / 1000;
         (void)wait_agreed("crash", RINGS);
@@ -152,6 +160,7 @@ void phase_crash(void) {
     row_samples("crash: first has it DEAD", first_s, crashes, "s", 0);
     row_samples("crash: half have it DEAD", median_s, crashes, "s", 0);
     row_samples("crash: all have it DEAD", last_s, crashes, "s", 0);
+    row_samples("crash: first suspects it", suspicion_s, crashes, "s", 0);
     row_samples("crash: back under its name, agreed", back_s, crashes, "s", 0);
     row("crash: others suspected", spread.suspected, "events");
     row("crash: others declared DEAD", spread.failed, "events");

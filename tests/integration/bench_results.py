@@ -177,6 +177,58 @@ class Quick(Case):
             save_runs("b.json", values)
             self.assertIn(expected, " ".join(self.bench("--compare a.json b.json").split()))
 
+    def test_a_comparison_is_aligned_and_names_what_differs(self) -> None:
+        for name, period in (("a.json", 1000), ("b.json", 500)):
+            runs = [{"parameters": {"nodes": nodes, "probe.period_ms": str(period)},
+                     "settings": {"probe.timeout_max_ms": str(period // 2)},
+                     "rows": [{"name": DETECTION, "value": value * period / 1000,
+                               "unit": "slowed s", "cpu_limited": nodes == "50"}]}
+                    for nodes in ("5", "50") for value in (10.2, 11.4, 12.6)]
+            Path(name).write_text(json.dumps({"bench": "cluster", "runs": runs}))
+        lines = self.bench("--compare a.json b.json --html c.html").splitlines()
+        for line in lines[2:4]:
+            self.assertEqual(line.index("5.7 slowed s"), lines[0].index("b.json"))
+            self.assertEqual(line.index("-50.0%"), lines[0].index("change"))
+        page = Path("c.html").read_text()
+        self.assertIn("<th>change</th>", page)
+        self.assertIn("<td>-50.0%, beyond the spread</td>", page)
+        self.assertIn(">probe.period_ms=500</text>", page)
+        self.assertNotIn("file=", page)
+
+    def test_a_legend_falls_back_on_the_build_and_then_on_the_file(self) -> None:
+        save_runs("a.json", [1], commit="one")
+        for commit, legend in (("two", "commit=two"), ("one", "file=b.json")):
+            save_runs("b.json", [2], commit=commit)
+            self.bench("--compare a.json b.json --svg c.svg")
+            self.assertIn(f">{legend}</text>", Path("c.svg").read_text())
+
+    def test_only_the_default_selection_advertises_all(self) -> None:
+        save_runs("a.json", [1, 2])
+        for command in ("--read a.json", "--compare a.json a.json"):
+            self.assertIn("--all shows", self.bench(command))
+            for flags in ("--all", "--all --metric crash"):
+                self.assertNotIn("--all shows", self.bench(f"{command} {flags}"))
+
+    def test_memory_is_not_marked_as_cpu_limited(self) -> None:
+        for name, is_marked in (("memory per node, resident", False),
+                                ("churn: allocated, after", False),
+                                ("bootstrap: bytes sent per node", True)):
+            save_runs("a", [0], rows=[
+                {"name": name, "value": 9, "unit": "KiB", "cpu_limited": True}])
+            for command in ("--read a", "--compare a a"):
+                printed = self.bench(f"{command} --all --html r.html --csv r.csv")
+                for text in (printed, Path("r.html").read_text()):
+                    self.assertEqual("CPU-limited" in text, is_marked, text)
+                self.assertEqual(load_csv("r.csv")[0]["cpu_limited"], "true")
+
+    def test_a_crash_is_suspected_before_it_is_declared(self) -> None:
+        printed = self.bench("--nodes 4 --idle 1 --phases crash --crashes 1 "
+                             "--set probe.period_ms=500 --output r.json")
+        rows = {row["name"]: row["value"] for row in load("r.json")["rows"]}
+        self.assertLess(0, rows["crash: first suspects it"])
+        self.assertLess(rows["crash: first suspects it"], rows["crash: first has it DEAD"])
+        self.assertIn("Crash suspected by the first node", printed)
+
     def test_slowed_time_is_never_mixed_with_real_time(self) -> None:
         save_runs("a.json", [1, 2, 3])
         save_runs("b.json", [4, 5, 6], "slowed s", clock="slowed")

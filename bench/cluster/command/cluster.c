@@ -22,8 +22,8 @@
  *   henged. Shows its resident memory, including code and libraries, and the private part of that
  * - update: a node changes its metadata, --updates times. Shows the delay until each other node
  *   reports the change, from the timestamps of the events, in whole milliseconds
- * - crash: a node exits without leaving. Shows when the first, half and all of the others report it
- *   DEAD, and how long they take to agree after it has restarted
+ * - crash: a node exits without leaving. Shows when the first of the others suspects it, when the
+ *   first, half and all of them report it DEAD, and how long they take to agree after its restart
  * - join, leave: one more node joins and leaves, --changes times. Shows when each other node
  *   reports that, and when all agree
  * - restart of all: each node in turn, evenly over --restart-s, crashes and immediately restarts

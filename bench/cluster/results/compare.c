@@ -48,32 +48,68 @@ static bool pair_find(const struct results sides[2], const json_t *pair_out[2]) 
     return false;
 }
 
-/* Lists what could explain a change in the results. */
-static void differences_note(json_t *notes, const json_t *const pair[2]) {
+/* Returns a new object whose keys name what could explain a change in the results. */
+static json_t *differences_find(const json_t *const pair[2]) {
     json_t *names = json_pack("{snsnsnsn}", "clock", "commit", "machine", "kernel"), *unused;
+    json_t *runs = json_pack("[OO]", pair[0], pair[1]), *differences = json_object();
     const char *name;
-    json_t *runs = json_pack("[OO]", pair[0], pair[1]);
     if (run_has_settings(pair[0]) && run_has_settings(pair[1])) {
         json_object_update_new(names, runs_keys(runs, "parameters"));
         json_object_update_new(names, runs_conditions(runs));
     } else {
         json_put_bool(names, "nodes", true);
         json_object_update_new(names, runs_setting_rows(runs));
+    }
+    json_object_del(names, "file");
+    json_object_del(names, "seed"); /* varies between repetitions */
+    json_object_foreach(names, name, unused) {
+        if (strcmp(run_parameter(pair[0], name), run_parameter(pair[1], name)) != 0) {
+            json_put_bool(differences, name, true);
+        }
+    }
+    json_decref(runs);
+    json_decref(names);
+    return differences;
+}
+
+static void differences_note(json_t *notes, const json_t *const pair[2], json_t *differences) {
+    const char *name;
+    json_t *unused;
+    if (!run_has_settings(pair[0]) || !run_has_settings(pair[1])) {
         json_array_append_new(notes,
                               json_string("Most options and settings were not compared, because "
                                           "earlier releases did not record them."));
     }
-    json_decref(runs);
-    json_object_del(names, "file");
-    json_object_del(names, "seed"); /* varies between repetitions */
-    json_object_foreach(names, name, unused) {
-        const char *first = run_parameter(pair[0], name), *second = run_parameter(pair[1], name);
-        if (strcmp(first, second) != 0) {
-            json_array_append_new(
-                notes, json_sprintf("The files differ in %s: '%s' and '%s'.", name, first, second));
+    json_object_foreach(differences, name, unused) {
+        json_array_append_new(notes, json_sprintf("The files differ in %s: '%s' and '%s'.", name,
+                                                  run_parameter(pair[0], name),
+                                                  run_parameter(pair[1], name)));
+    }
+}
+
+/* A legend has little space, and many settings merely follow another one. So a caption names the
+ * differences on the command line, or else the first other difference, or else the file. */
+static void captions_choose(struct comparison *comparison, const json_t *const pair[2],
+                            json_t *differences) {
+    json_t *chosen = json_object(), *unused;
+    const char *name, *fallback = NULL;
+    json_object_foreach(differences, name, unused) {
+        if (strcmp(name, "clock") == 0) {
+            continue; /* an axis, so the legend has it anyway */
+        }
+        fallback = fallback != NULL ? fallback : name;
+        if (json_object_get(json_object_get(pair[0], "parameters"), name) != NULL ||
+            json_object_get(json_object_get(pair[1], "parameters"), name) != NULL) {
+            json_put_bool(chosen, name, true);
         }
     }
-    json_decref(names);
+    if (json_object_size(chosen) == 0) {
+        json_put_bool(chosen, fallback != NULL ? fallback : "file", true);
+    }
+    for (int side = 0; side < 2; side++) {
+        run_label(pair[side], chosen, NULL, comparison->captions[side]);
+    }
+    json_decref(chosen);
 }
 
 /* In charts and saved files, a comparison is a sweep with the file as one more axis. */
@@ -91,9 +127,14 @@ static bool comparison_write(const struct results sides[2], const json_t *const 
         json_put_bool(axes, "clock", true);
     }
     struct results both = results_open(merged, axes);
-    differences_note(both.notes, pair);
+    struct comparison comparison = {.sides = sides};
+    json_t *differences = differences_find(pair);
+    differences_note(both.notes, pair, differences);
+    captions_choose(&comparison, pair, differences);
+    json_decref(differences);
+    both.comparison = &comparison;
     if (!results_request.is_json) {
-        table_write_comparison(stdout, &sides[0], &sides[1]);
+        table_write_comparison(stdout, sides);
     }
     const bool is_written = output_finish(&both);
     results_close(&both);

@@ -98,8 +98,7 @@ static void marks_gather(struct scaling *scaling, const struct results *results,
         scaling->marks[scaling->count++] = (struct mark){
             .x = scaling->is_numeric ? strtod(text, NULL) : (double)index_of(categories, text),
             .x_text = text,
-            .series =
-                index_of(scaling->series, run_label(run, results->axes, scaling->axis, label)),
+            .series = index_of(scaling->series, results_legend(results, run, scaling->axis, label)),
             .summary = summary_of(runs, metric)};
     }
     json_decref(categories);
@@ -266,7 +265,9 @@ void curves_write_distribution(FILE *out, const struct results *results, const c
                 plot_curve_point(&plot, values[i], 100 * (double)i / (double)(count - 1));
             }
             plot_curve_end(&plot);
-            chart_key(out, LEFT, legend_y(series), series, label);
+            char legend[LABEL_BYTES];
+            chart_key(out, LEFT, legend_y(series), series,
+                      results_legend(results, json_array_get(runs, 0), NULL, legend));
             series++;
         }
         free(values);

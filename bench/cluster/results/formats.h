@@ -12,7 +12,10 @@ void run_report_write(FILE *out, const struct results *results);
 /* table.c */
 void table_write(FILE *out, const struct results *results);
 /* Both sets must have been opened with the same axes. */
-void table_write_comparison(FILE *out, const struct results *first, const struct results *second);
+void table_write_comparison(FILE *out, const struct results sides[2]);
+/* Writes how the result `name` changed from one set of runs to the other, either of which may be
+ * NULL. The text needs no escaping. */
+void table_write_change(FILE *out, const json_t *const runs[2], const char *name);
 void table_write_notes(FILE *out, const struct results *results);
 
 /* csv.c: one line for each row of each run. */

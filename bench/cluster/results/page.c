@@ -32,7 +32,7 @@ static const char head[] =
     "table { border-collapse: collapse; width: 100% }\n"
     "th, td { padding: 5px 12px; text-align: right; vertical-align: top; white-space: nowrap }\n"
     "tr + tr { border-top: 1px solid #e4e8ec }\n"
-    "tr > :nth-child(-n+2) { text-align: left }\n"
+    "th:nth-child(-n+2), td[rowspan] { text-align: left }\n"
     "</style>\n<h1>henge cluster benchmark</h1>\n";
 
 static void element(FILE *out, const char *tag, const char *text) {
@@ -123,7 +123,7 @@ static void timelines_write(FILE *out, const struct results *results) {
         }
         fputs(is_first ? "<h2>Timelines</h2>\n" : "", out);
         snprintf(summary, sizeof(summary), "Run %zu: %s%s", i + 1,
-                 run_label(run, results->axes, NULL, label),
+                 results_legend(results, run, NULL, label),
                  json_flag(run, "failed") ? " (failed)" : "");
         details_begin(out, summary, is_first);
         timeline_write(out, run);
@@ -143,11 +143,63 @@ static void cell_write(FILE *out, struct summary summary) {
     fputs(summary.is_cpu_limited ? "<small>CPU-limited</small></td>" : "</td>", out);
 }
 
-static void values_write(FILE *out, const struct results *results, const json_t *metrics) {
+/* The first two cells of a row. */
+static void metric_cells_write(FILE *out, const json_t *metric, size_t rows) {
+    const char *name = json_text(metric, "name", ""), *title = metric_title(metric);
+    fprintf(out, "<td rowspan='%zu'>", rows);
+    markup_escape(out, title);
+    element(out, "small", strcmp(name, title) != 0 ? name : "");
+    fprintf(out, "</td><td rowspan='%zu'>", rows);
+    markup_escape(out, json_text(metric, "unit", ""));
+    fputs("</td>\n", out);
+}
+
+static void comparison_heading_write(FILE *out, const struct comparison *comparison) {
+    fputs("<tr><th></th><th></th><th></th>", out);
+    for (int side = 0; side < 2; side++) {
+        fputs("<th>", out);
+        markup_escape(out, comparison->captions[side]);
+        element(out, "small",
+                run_parameter(json_array_get(comparison->sides[side].runs, 0), "file"));
+        fputs("</th>", out);
+    }
+    fputs("<th>change</th></tr>\n", out);
+}
+
+/* As on the terminal, each point has a row, and each file a column. */
+static void comparison_rows_write(FILE *out, const struct comparison *comparison,
+                                  const json_t *metrics) {
+    const struct results *sides = comparison->sides;
+    json_t *points = json_copy(sides[0].points), *metric, *unused;
+    const char *label;
+    size_t i;
+    json_object_update(points, sides[1].points);
+    comparison_heading_write(out, comparison);
+    json_array_foreach(metrics, i, metric) {
+        bool is_first = true;
+        json_object_foreach(points, label, unused) {
+            const json_t *const runs[2] = {json_object_get(sides[0].points, label),
+                                           json_object_get(sides[1].points, label)};
+            fputs("<tr>", out);
+            if (is_first) {
+                metric_cells_write(out, metric, json_object_size(points));
+            }
+            is_first = false;
+            element(out, "td", label);
+            cell_write(out, summary_of(runs[0], metric));
+            cell_write(out, summary_of(runs[1], metric));
+            fputs("<td>", out);
+            table_write_change(out, runs, json_text(metric, "name", ""));
+            fputs("</td></tr>\n", out);
+        }
+    }
+    json_decref(points);
+}
+
+static void sweep_rows_write(FILE *out, const struct results *results, const json_t *metrics) {
     const char *axis, *label;
     json_t *runs, *metric, *unused;
     size_t i;
-    fputs("<div class='table'><table>\n", out);
     json_object_foreach(results->axes, axis, unused) {
         fputs("<tr>", out);
         element(out, "th", axis);
@@ -158,16 +210,21 @@ static void values_write(FILE *out, const struct results *results, const json_t 
         fputs("</tr>\n", out);
     }
     json_array_foreach(metrics, i, metric) {
-        const char *name = json_text(metric, "name", ""), *title = metric_title(metric);
-        fputs("<tr><td>", out);
-        markup_escape(out, title);
-        element(out, "small", strcmp(name, title) != 0 ? name : "");
-        fputs("</td>", out);
-        element(out, "td", json_text(metric, "unit", ""));
+        fputs("<tr>", out);
+        metric_cells_write(out, metric, 1);
         json_object_foreach(results->points, label, runs) {
             cell_write(out, summary_of(runs, metric));
         }
         fputs("</tr>\n", out);
+    }
+}
+
+static void values_write(FILE *out, const struct results *results, const json_t *metrics) {
+    fputs("<div class='table'><table>\n", out);
+    if (results->comparison != NULL) {
+        comparison_rows_write(out, results->comparison, metrics);
+    } else {
+        sweep_rows_write(out, results, metrics);
     }
     fputs("</table></div>\n", out);
 }

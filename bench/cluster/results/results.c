@@ -14,6 +14,7 @@ static const struct {
 } headlines[] = {
     {"crash: all have it DEAD", "Crash: declared by all nodes"},
     {"crash: first has it DEAD", "Crash: declared by the first node"},
+    {"crash: first suspects it", "Crash: suspected by the first node"},
     {"scenario: requests.failed", "Share of requests that failed"},
     {"scenario: detect_all_ms.median", "Crash: declared by all nodes"},
     {"scenario: flag_all_ms.median", "Crash flagged by all nodes"},
@@ -137,6 +138,25 @@ const char *run_label(const json_t *run, json_t *axes, const char *except,
     return label;
 }
 
+const char *results_legend(const struct results *results, const json_t *run, const char *except,
+                           char label[LABEL_BYTES]) {
+    if (results->comparison == NULL) {
+        return run_label(run, results->axes, except, label);
+    }
+    const bool is_second = strcmp(run_parameter(run, "file"), results_request.files[0]) != 0;
+    json_t *axes = json_copy(results->axes);
+    json_object_del(axes, "file");
+    const char *others = run_label(run, axes, except, label);
+    json_t *whole = json_sprintf("%s%s%s", results->comparison->captions[is_second],
+                                 others[0] != '\0' ? ", " : "", others);
+    if (whole != NULL) { /* NULL if a file's name is not UTF-8 */
+        plain_text_copy_line(label, LABEL_BYTES, json_string_value(whole));
+    }
+    json_decref(whole);
+    json_decref(axes);
+    return label;
+}
+
 /* What a reader must know about the run's times, or NULL if they are real. */
 static const char *run_clock_note(const json_t *run) {
     const char *clock = json_text(run, "clock", "real");
@@ -192,6 +212,12 @@ static const json_t *row_find(const json_t *rows, const json_t *metric) {
 const json_t *run_row(const json_t *run, const json_t *metric) {
     const json_t *row = row_find(json_object_get(run, "rows"), metric);
     return json_is_number(json_object_get(row, "value")) ? row : NULL;
+}
+
+bool row_is_cpu_limited(const json_t *row) {
+    const bool is_memory = strcmp(json_text(row, "unit", ""), "KiB") == 0 &&
+                           strstr(json_text(row, "name", ""), "bytes sent") == NULL;
+    return json_flag(row, "cpu_limited") && !is_memory;
 }
 
 json_t *runs_of(json_t *document) {
@@ -498,7 +524,7 @@ struct summary summary_of(const json_t *runs, const json_t *metric) {
         const json_t *row = run_row(json_array_get(runs, i), metric);
         if (row != NULL) {
             json_array_append(samples, json_object_get(row, "value"));
-            summary.is_cpu_limited |= json_flag(row, "cpu_limited");
+            summary.is_cpu_limited |= row_is_cpu_limited(row);
             summary.is_suspended |= json_flag(row, "suspended");
         }
     }

@@ -18,10 +18,16 @@ enum { LABEL_BYTES = 1024, NUMBER_BYTES = 32 };
 struct results {
     json_t *document; /* a run, or an object with "runs" */
     json_t *runs;
-    json_t *axes;    /* an object, of which only the keys matter */
-    json_t *points;  /* label -> array of runs */
-    json_t *metrics; /* one row for each distinct name and unit */
-    json_t *notes;   /* sentences that qualify the results */
+    json_t *axes;                        /* an object, of which only the keys matter */
+    json_t *points;                      /* label -> array of runs */
+    json_t *metrics;                     /* one row for each distinct name and unit */
+    json_t *notes;                       /* sentences that qualify the results */
+    const struct comparison *comparison; /* NULL unless the runs come from --compare */
+};
+
+struct comparison {
+    const struct results *sides;   /* the two files, opened with the same axes */
+    char captions[2][LABEL_BYTES]; /* what tells them apart, such as "probe.period_ms=500" */
 };
 
 /* Borrows both arguments, and calls drawn_mark on the runs. If `axes` is NULL, they are derived
@@ -48,6 +54,9 @@ void variable_put(json_t *object, const char *name, json_t *value);
 const char *run_parameter(const json_t *run, const char *name);
 /* Writes "nodes=100, FOR=3", omitting the axis `except`, which may be NULL. Returns `label`. */
 const char *run_label(const json_t *run, json_t *axes, const char *except, char label[LABEL_BYTES]);
+/* The same for a chart's legend, in which a comparison has a caption instead of each file. */
+const char *results_legend(const struct results *results, const json_t *run, const char *except,
+                           char label[LABEL_BYTES]);
 /* Writes "bootstrap (2.0 s), kill (0.5 s)", or "" if the CPUs limited none of the phases
  * that mostly lie after `from_s`. */
 const char *run_limited_phases(const json_t *run, double from_s, char text[LABEL_BYTES]);
@@ -55,6 +64,8 @@ const char *run_limited_phases(const json_t *run, double from_s, char text[LABEL
 const char *run_suspended_phases(const json_t *run, char text[LABEL_BYTES]);
 /* The row with the name and the unit of `metric`, or NULL if the run has no value for it. */
 const json_t *run_row(const json_t *run, const json_t *metric);
+/* Whether the CPUs limited the row's phase. Always false for memory, which is not a timing. */
+bool row_is_cpu_limited(const json_t *row);
 
 /* One metric over the runs of a point. */
 struct summary {

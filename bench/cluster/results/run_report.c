@@ -67,6 +67,7 @@ static const struct line report_lines[] = {
     {"Join reaches all nodes", .row = "join: all have it"},
     {"Leave reaches all nodes", .row = "leave: all have it LEFT"},
     {0},
+    {"Crash suspected by the first node", .row = "crash: first suspects it"},
     {"Crash declared by the first node", .row = "crash: first has it DEAD"},
     {"Crash declared by all nodes", .row = "crash: all have it DEAD"},
     {"False deaths meanwhile", .row = "crash: others declared DEAD"},
@@ -121,7 +122,7 @@ static json_t *cells_of(const json_t *run, const struct line *line, const json_t
             remark_add(remarks, detail->words, value_text(other, text));
         }
     }
-    if (results_request.metric != NULL && json_flag(row, "cpu_limited")) {
+    if (results_request.metric != NULL && row_is_cpu_limited(row)) {
         remark_add(remarks, "CPU-limited", "");
     }
     if (json_flag(row, "suspended")) {

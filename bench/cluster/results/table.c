@@ -1,15 +1,18 @@
 /* bench/cluster/results/table.c - sweeps and comparisons as text. See formats.h. */
 #include "bench/cluster/results/formats.h"
 #include "bench/cluster/results/printable.h"
+#include "bench/cluster/results/request.h"
 #include "bench/cluster/results/wording.h"
 #include "bench/common/quantity.h"
 #include <math.h>
 #include <string.h>
 
-enum { CELL_BYTES = 4 * QUANTITY_BYTES, CELL_WIDTH = 36, LINE_WIDTH = 100, SPREAD_RUNS_MIN = 3 };
+enum { CELL_BYTES = 4 * QUANTITY_BYTES, LINE_WIDTH = 100, SPREAD_RUNS_MIN = 3 };
 
-static const char legend[] = "Values are medians, followed by the range and the number of runs. "
-                             "--all shows every result.\n";
+static void legend_write(FILE *out) {
+    fprintf(out, "\nValues are medians, followed by the range and the number of runs.%s\n",
+            results_request.metric == NULL ? " --all shows every result." : "");
+}
 
 static const char *cell_text(struct summary summary, const json_t *metric, char cell[CELL_BYTES]) {
     char median[QUANTITY_BYTES], range[QUANTITY_BYTES];
@@ -72,7 +75,7 @@ void table_write(FILE *out, const struct results *results) {
                     cell_text(summary_of(runs, metric), metric, cell));
         }
     }
-    fprintf(out, "\n%s", legend);
+    legend_write(out);
     json_decref(selected);
 }
 
@@ -103,38 +106,57 @@ static void change_write(FILE *out, struct summary first, struct summary second,
     }
 }
 
-static void pair_write(FILE *out, const json_t *const runs[2], const char *name) {
-    struct summary summaries[2];
-    const char *units[2];
-    char cell[CELL_BYTES];
-    for (int side = 0; side < 2; side++) {
-        const json_t *metric = metric_find(runs[side], name);
-        summaries[side] = summary_of(runs[side], metric);
-        units[side] = json_text(metric, "unit", "");
-        fprintf(out, "%-*s  ", CELL_WIDTH, cell_text(summaries[side], metric, cell));
-    }
-    if (summaries[0].count == 0 || summaries[1].count == 0) {
+void table_write_change(FILE *out, const json_t *const runs[2], const char *name) {
+    const json_t *const metrics[2] = {metric_find(runs[0], name), metric_find(runs[1], name)};
+    const struct summary first = summary_of(runs[0], metrics[0]);
+    const struct summary second = summary_of(runs[1], metrics[1]);
+    if (first.count == 0 || second.count == 0) {
         fputc('-', out);
-    } else if (strcmp(units[0], units[1]) != 0) {
+    } else if (strcmp(json_text(metrics[0], "unit", ""), json_text(metrics[1], "unit", "")) != 0) {
         fputs("not comparable: different clocks", out);
     } else {
-        change_write(out, summaries[0], summaries[1],
-                     wording_unit(metric_find(runs[0], name)).factor);
+        change_write(out, first, second, wording_unit(metrics[0]).factor);
     }
-    fputc('\n', out);
 }
 
-void table_write_comparison(FILE *out, const struct results *first, const struct results *second) {
-    json_t *selected = results_selected(first), *others = results_selected(second);
-    json_t *points = json_copy(first->points), *metric, *unused;
+static const char *named_cell_text(const json_t *runs, const char *name, char cell[CELL_BYTES]) {
+    const json_t *metric = metric_find(runs, name);
+    return cell_text(summary_of(runs, metric), metric, cell);
+}
+
+static const char *file_heading(const struct results *side) {
+    return printable(run_parameter(json_array_get(side->runs, 0), "file"));
+}
+
+/* The width of one file's column, which has a cell for each of the metrics at each point. */
+static int column_width(const struct results *side, const json_t *metrics, json_t *points) {
+    size_t width = strlen(file_heading(side)), i;
+    char cell[CELL_BYTES];
     const char *label;
+    json_t *metric, *unused;
+    json_array_foreach(metrics, i, metric) {
+        json_object_foreach(points, label, unused) {
+            const size_t length = strlen(named_cell_text(json_object_get(side->points, label),
+                                                         json_text(metric, "name", ""), cell));
+            width = length > width ? length : width;
+        }
+    }
+    return (int)width;
+}
+
+void table_write_comparison(FILE *out, const struct results sides[2]) {
+    json_t *selected = results_selected(&sides[0]), *others = results_selected(&sides[1]);
+    json_t *points = json_copy(sides[0].points), *metric, *unused;
+    const char *label;
+    char cell[CELL_BYTES];
     size_t i;
     json_array_extend(selected, others);
-    json_object_update(points, second->points);
+    json_object_update(points, sides[1].points);
     const int width = labels_width(points);
-    fprintf(out, "  %-*s  %-*s  %-*s  change\n", width, "", CELL_WIDTH,
-            printable(run_parameter(json_array_get(first->runs, 0), "file")), CELL_WIDTH,
-            printable(run_parameter(json_array_get(second->runs, 0), "file")));
+    const int widths[2] = {column_width(&sides[0], selected, points),
+                           column_width(&sides[1], selected, points)};
+    fprintf(out, "  %-*s  %-*s  %-*s  change\n", width, "", widths[0], file_heading(&sides[0]),
+            widths[1], file_heading(&sides[1]));
     json_array_foreach(selected, i, metric) {
         const char *name = json_text(metric, "name", "");
         if (json_find_named(selected, name) != metric) {
@@ -142,13 +164,17 @@ void table_write_comparison(FILE *out, const struct results *first, const struct
         }
         heading_write(out, metric);
         json_object_foreach(points, label, unused) {
-            const json_t *const runs[2] = {json_object_get(first->points, label),
-                                           json_object_get(second->points, label)};
+            const json_t *const runs[2] = {json_object_get(sides[0].points, label),
+                                           json_object_get(sides[1].points, label)};
             fprintf(out, "  %-*s  ", width, printable(label));
-            pair_write(out, runs, name);
+            for (int side = 0; side < 2; side++) {
+                fprintf(out, "%-*s  ", widths[side], named_cell_text(runs[side], name, cell));
+            }
+            table_write_change(out, runs, name);
+            fputc('\n', out);
         }
     }
-    fprintf(out, "\n%s", legend);
+    legend_write(out);
     json_decref(points);
     json_decref(others);
     json_decref(selected);
