@@ -9,7 +9,7 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.daemons import DaemonTest  # noqa: E402
+from harness.daemons import DaemonTest, henge  # noqa: E402
 
 INSTALLER = sys.argv.pop(1)
 
@@ -70,6 +70,36 @@ class Explain(DaemonTest):
         self.expect("explain --key k", "role db (ring.roles): n1", "role cache (ring.roles): n2")
         self.henge("n2", "drain")
         self.expect("explain n2", "It is draining", "it will own 0.00%")
+
+    def test_the_table_of_members_omits_internal_metadata(self):
+        self.start("n1")
+        self.henge("n1", "set-meta", "henge.example=1")
+        self.expect("explain n1", "Metadata: henge.example=1")
+        self.expect("members", "n1", without=["METADATA", "henge.example"])
+        self.henge("n1", "set-meta", "hengelo=2")
+        self.expect("members", " METADATA ", " hengelo=2 ", without=["henge.example"])
+        self.expect("members --json", '"henge.example"')
+
+    def test_waiting_for_a_drain_in_gossip_mode(self):
+        def fails(name, reason):
+            waited = henge("-s", self.path("n1.sock"), "wait", "--drained", name, "--timeout", "1")
+            self.assertEqual(waited.returncode, 1)
+            self.assertIn(f"{name} {reason}", waited.stderr)
+
+        for name in "n1", "n2", "n3":
+            self.start(name)
+        self.owners(3)
+        fails("typo", "is not a member")
+        fails("n2", "is not draining")
+        self.assertIn("'henge wait --drained n2'", self.henge("n2", "drain"))
+        self.expect("explain n2", "It is draining")
+        fails("n2", "is still draining")
+        self.daemons["n2"].terminate()
+        self.henge("n1", "wait", "--drained", "n2")
+        self.expect("explain n2", "has been LEFT", "owns no keys")
+        self.daemons["n3"].kill()
+        self.expect("explain n3", "has been DEAD")
+        fails("n3", "is dead")
 
     def test_a_ring_that_is_frozen_by_its_size_limit(self):
         for name in "n1", "n2":

@@ -91,7 +91,14 @@ static const char *managed_remark(const char *verb) {
     return NULL;
 }
 
+static void gossip_drain_remark_print(const char *name) {
+    printf("'henge wait --drained %s' on another member blocks until it has left\n"
+           "henged does not leave by itself, so stop it once its data has been handed off\n",
+           name);
+}
+
 int command_ask_for_change(json_t *request, const char *done) {
+    const bool is_drain = strcmp(json_text(request, "verb", ""), "drain") == 0;
     const char *remark = managed_remark(json_text(request, "verb", ""));
     json_t *reply = command_ask(request, COMMAND_CHANGE_MS);
     if (reply == NULL) {
@@ -105,6 +112,8 @@ int command_ask_for_change(json_t *request, const char *done) {
                json_number(reply, "members_alive", 0));
         if (remark != NULL && json_number(reply, "epoch", 0) != 0) {
             printf("managed topology: %s\n", remark);
+        } else if (is_drain) {
+            gossip_drain_remark_print(json_text(reply, "name", "NAME"));
         }
         command_print_remarks(reply);
     }

@@ -189,8 +189,21 @@ struct further_columns {
     bool has_metadata;
 };
 
-/* The library's report to the topology's coordinators, which only --json shows. */
-static const char report_key[] = "henge.topology";
+/* henge's own metadata means nothing to an operator, so only --json and `henge explain` show it. */
+static bool is_internal_key(const char *key) {
+    return strncmp(key, "henge.", strlen("henge.")) == 0;
+}
+
+static bool has_application_metadata(const json_t *member) {
+    const char *key;
+    json_t *value;
+    json_object_foreach(json_object_get(member, "metadata"), key, value) {
+        if (!is_internal_key(key)) {
+            return true;
+        }
+    }
+    return false;
+}
 
 static struct further_columns further_columns_of(const json_t *members) {
     struct further_columns columns = {false, false, false};
@@ -202,9 +215,7 @@ static struct further_columns further_columns_of(const json_t *members) {
             first = first != NULL ? first : version_text(member);
             columns.has_health |= strcmp(health_text(member), "healthy") != 0;
             columns.has_version |= strcmp(version_text(member), first) != 0;
-            const json_t *metadata = json_object_get(member, "metadata");
-            columns.has_metadata |= json_object_size(metadata) >
-                                    (json_object_get(metadata, report_key) != NULL ? 1U : 0U);
+            columns.has_metadata |= has_application_metadata(member);
         }
     }
     return columns;
@@ -253,7 +264,7 @@ static void metadata_cell(struct table *table, const json_t *member, size_t byte
         const char *key;
         json_t *value;
         json_object_foreach(json_object_get(member, "metadata"), key, value) {
-            if (strcmp(key, report_key) == 0) {
+            if (is_internal_key(key)) {
                 continue;
             }
             fputs(ftell(out) > 0 ? "," : "", out);
@@ -439,7 +450,7 @@ int verb_members(int argc, char **argv) {
         .options = list,
         .parser = members_parse,
         .doc =
-            "Lists the members as this daemon sees them, followed by former members, most recent first. If any member has metadata, it appears in a final column with spaces and commas escaped. A terminal shows only its beginning; 'henge explain MEMBER' shows all of it.",
+            "Lists the members as this daemon sees them, followed by former members, most recent first. If any member has metadata, it appears in a final column with spaces and commas escaped. The column omits henge's own keys, which start with 'henge.', and a terminal shows only its beginning; 'henge explain MEMBER' and --json show all of it.",
         .children = common_options_child};
     struct members_options options = {.timeout_s = TIMEOUT_S};
     command_parse(&argp, argc, argv, &options);

@@ -124,13 +124,7 @@ static const char *topology_unsettled(const json_t *info) {
 /* --- Named members --- */
 
 static const json_t *roster_find(const json_t *roster, const char *name) {
-    const json_t *members = json_object_get(roster, "members");
-    for (size_t i = 0; i < json_array_size(members); i++) {
-        if (strcmp(json_text(json_array_get(members, i), "name", ""), name) == 0) {
-            return json_array_get(members, i);
-        }
-    }
-    return NULL;
+    return json_find_named(json_object_get(roster, "members"), name);
 }
 
 /* Why the member is not up, or NULL if it is. */
@@ -194,6 +188,40 @@ static const char *members_missing(const struct wait_options *options, const jso
     }
     state->since_ms = state->since_ms != 0 ? state->since_ms : now_ms;
     return now_ms - state->since_ms < STABLE_MS ? "the members' state has not lasted for 2 s" : "";
+}
+
+/* In gossip mode, a drain ends when the member leaves. One that is dead or was evicted may not have
+ * handed off its keys. `list` is the reply to "members". Returns NULL if the member has left. */
+static const char *why_not_left(const json_t *list, const char *name) {
+    const json_t *former = json_find_named(json_object_get(list, "former"), name);
+    const json_t *member = former != NULL ? former : roster_find(list, name);
+    const char *status = json_text(member, "status", "");
+    if (member == NULL) {
+        return "is not a member of the cluster";
+    }
+    if (strcmp(status, "LEFT") == 0) {
+        return NULL;
+    }
+    if (former != NULL) {
+        return "is dead or was evicted, so its drain may be incomplete";
+    }
+    return strcmp(json_text(member, "ring_state", ""), "draining") == 0
+               ? "is still draining; if it is a henged, stop it once its data has been handed off"
+               : "is not draining";
+}
+
+/* Like members_missing, for --drained in gossip mode. */
+static const char *departures_missing(const struct wait_options *options, const json_t *list,
+                                      const json_t *info) {
+    static char text[256];
+    for (int i = 0; i < options->names_count; i++) {
+        const char *why = why_not_left(list, options->names[i]);
+        if (why != NULL) {
+            snprintf(text, sizeof(text), "%s %s", options->names[i], why);
+            return text;
+        }
+    }
+    return json_flag(info, "ring_pending") ? "the ring has not caught up with the membership" : "";
 }
 
 /* --- The whole cluster --- */
@@ -303,16 +331,22 @@ static int wait_for(const struct wait_options *options) {
     const uint64_t begin_ms = clock_ms();
     for (;;) {
         json_t *info = command_ask(command_request("info"), COMMAND_ASK_MS);
-        json_t *roster = info != NULL && has_names
-                             ? command_ask(command_request("topology"), COMMAND_ASK_MS)
-                             : NULL;
+        const bool awaits_departure =
+            options->drained && !json_flag(json_object_get(info, "topology"), "is_managed");
+        const char *verb = awaits_departure ? "members" : "topology";
+        json_t *roster =
+            info != NULL && has_names ? command_ask(command_request(verb), COMMAND_ASK_MS) : NULL;
         if (info == NULL || (has_names && roster == NULL)) {
             json_decref(info);
             return COMMAND_FAILURE;
         }
         const uint64_t now_ms = clock_ms();
         calm_update(&calm, info, now_ms);
-        const char *what = has_names ? members_missing(options, roster, &members, now_ms) : "";
+        const char *what = "";
+        if (has_names) {
+            what = awaits_departure ? departures_missing(options, roster, info)
+                                    : members_missing(options, roster, &members, now_ms);
+        }
         what = what[0] != '\0' ? what : missing(options, info, &calm, now_ms);
         json_decref(roster);
         const bool is_late = now_ms - begin_ms >= (uint64_t)options->timeout_s * 1000;
@@ -346,7 +380,8 @@ int verb_wait(int argc, char **argv) {
          "The named members have joined and caught up, and have been up for 2 s, whatever the others do",
          0},
         {"drained", OPTION_DRAINED, NULL, 0,
-         "The named members own no keys, whatever the others do", 0},
+         "The named members own no keys, whatever the others do. In gossip mode, they have left the cluster, so ask a member that stays",
+         0},
         {"timeout", 't', "SECONDS", 0, "Exit with 1 after this long (default 60)", 0},
         {0}};
     static const struct argp argp = {

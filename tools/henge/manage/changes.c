@@ -153,7 +153,7 @@ static const struct change {
     {"drain", NULL, NULL, NULL, false, "is draining",
      "Announces that this node is about to leave, by setting its ring state to "
      "\"draining\". The node keeps its keys until it leaves, and 'henge activate' "
-     "cancels the drain. Under a managed topology, its ranges start to move immediately. With a data_dir, the state persists across restarts."},
+     "cancels the drain. Under a managed topology, its ranges start to move immediately. With a data_dir, the state persists across restarts. The command returns immediately; 'henge wait --drained NAME' on another member blocks until the drain has finished."},
     {"activate", NULL, NULL, NULL, false, "is active",
      "Cancels a drain by setting this node's ring state back to \"active\"."},
 };
