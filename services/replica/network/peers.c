@@ -71,7 +71,7 @@ void peer_note_involved(struct henge_shard *shard, uint32_t slot,
     }
 }
 
-static bool is_reported_silent(const struct henge_view *view, const char *name) {
+bool silence_is_reported(const struct henge_view *view, const char *name) {
     const uint32_t id = fault_peer_id(hash64_text(name));
     struct henge_member member;
     for (size_t i = 0; id != 0 && henge_members_at(view, i, &member) == HENGE_OK; i++) {
@@ -94,8 +94,8 @@ bool peer_is_silent(struct henge_shard *shard, uint32_t slot) {
     }
     struct peer *peer = &shard->peers.by_slot[slot];
     if (peer->silence == SILENCE_UNKNOWN) {
-        peer->silence =
-            is_reported_silent(shard->view, member->name) ? SILENCE_REPORTED : SILENCE_NOT_REPORTED;
+        peer->silence = silence_is_reported(shard->view, member->name) ? SILENCE_REPORTED
+                                                                       : SILENCE_NOT_REPORTED;
     }
     return peer->silence == SILENCE_REPORTED;
 }

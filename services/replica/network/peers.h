@@ -111,6 +111,8 @@ static inline const struct peer *peer_at(struct henge_shard *shard, uint32_t slo
 /* The member may have writes up to this version that another owner lacks: see outage.h. */
 void peer_note_involved(struct henge_shard *shard, uint32_t slot,
                         struct henge_record_version version);
+/* Returns whether any member reports this one as silent. O(members). */
+bool silence_is_reported(const struct henge_view *view, const char *name);
 /* Returns whether a member that is marked down will not answer. It may instead be stopping or have
  * been set aside, and then its answers are worth waiting for. */
 bool peer_is_silent(struct henge_shard *shard, uint32_t slot);

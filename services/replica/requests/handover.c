@@ -6,11 +6,12 @@
  * has recently served has seen the new epoch and has no such write in flight.
  *
  * This only delays the moment at which the member adopts the epoch, so safety does not depend on
- * it. An epoch that merely marks members down is not delayed, unless they are only slow.
+ * it. An epoch that merely marks members down is not delayed, unless they still answer requests.
  *
  * A member that is marked down may only be paused. When it resumes, it may read the waiting
  * requests before gossip delivers the epoch, and the writes that it started would end in doubt. So
  * it is sent the same question with a body of one byte, and starts none until it has the epoch. */
+#include "core/record/fault_report.h"
 #include "services/replica/requests/requests.h"
 
 enum { HANDOVER_MS = 1000 };
@@ -43,7 +44,30 @@ static bool was_recently_served(const struct henge_shard *shard, const struct pe
     return link->served_ns != 0 && shard->now_ns < link->served_ns + RECENT_NS;
 }
 
-/* A member that is set aside for lagging still answers, so it gets to finish its writes. */
+/* Returns whether the member has asked to be set aside, and can still answer. FAULT_SPACE_FULL
+ * counts because a full member may withdraw its request while the epoch is being committed. */
+static bool is_aside_by_request(const struct henge_view *view, uint32_t slot) {
+    struct henge_member member;
+    if (henge_members_by_slot(view, slot, &member) != HENGE_OK) {
+        return false;
+    }
+    const uint32_t faults =
+        fault_report_read(henge_member_metadata_get(&member, FAULT_REPORT_KEY)).flags;
+    const bool has_asked =
+        (faults & (FAULTS_STORAGE | FAULT_SPACE_FULL | FAULT_VIEW_PINNED)) != 0 ||
+        henge_member_health(&member) == HENGE_FAILING;
+    return has_asked && (faults & FAULTS_HUNG) == 0 && !silence_is_reported(view, member.name);
+}
+
+/* The epoch does not say why a member is down. Waiting for one that has failed would prolong the
+ * failover, so this needs evidence of a harmless cause. */
+static bool still_answers(const struct henge_view *view, uint32_t slot, const char *name) {
+    return henge_view_is_up(view, slot) &&
+           (is_aside_by_request(view, slot) ||
+            (lag_is_reported(view, name) && !MUTANT(LAG_WITHOUT_HANDOVER)));
+}
+
+/* A member that is set aside but still answers gets to finish its writes. */
 static void notify_down_members(struct henge_shard *shard, const struct henge_view *view) {
     struct handover *handover = &shard->handover;
     const struct request request = {.kind = REQUEST_HANDOVER,
@@ -58,8 +82,7 @@ static void notify_down_members(struct henge_shard *shard, const struct henge_vi
             member->status_epoch > shard->epoch &&
             (link->calls > 0 || shard->now_ns < link->served_ns + RECENT_NS)) {
             const bool waits = handover->hold == 0 && was_recently_served(shard, link) &&
-                               henge_view_is_up(view, link->slot) &&
-                               lag_is_reported(view, member->name) && !MUTANT(LAG_WITHOUT_HANDOVER);
+                               still_answers(view, link->slot, member->name);
             const struct call *call =
                 call_send(shard, link, &request, answered, waits ? handover : NULL);
             handover->awaited += waits && call != NULL;

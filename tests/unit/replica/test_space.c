@@ -250,6 +250,40 @@ Test(space, one_full_member_is_set_aside_and_still_votes) {
     REPLICAS_AWAIT(replicas_are_settled() && !has(0, "disks_full"));
 }
 
+/* The network has a delay, so deletions are in flight when the member's primaries move. */
+static void delete_until_set_aside(void (*impair)(void)) {
+    enum { KEYS = 1000 };
+    replicas.link_bytes_per_s = UINT64_C(100) * MIB;
+    replicas.stream_delay_ms = 50;
+    value_bytes = 1;
+    form(3, MIB);
+    run(HENGE_OP_PUT, 0, KEYS);
+    impair();
+    for (uint32_t key = 0; stats_of(0).topology_members_down == 0; key++) {
+        cr_assert_lt(key, KEYS, "no member was set aside");
+        submit(HENGE_OP_DELETE, key);
+        replicas_run(10);
+    }
+    REPLICAS_AWAIT(in_flight == 0);
+    cr_expect_eq(tally.failed + tally.full, 0, "%u deletions have failed", tally.failed);
+}
+
+static void fill_one_disk(void) {
+    leave_free(1, 4);
+}
+
+static void advertise_failing(void) {
+    cr_assert_eq(henge_node_set_health(replicas.members[1].node, HENGE_FAILING), HENGE_OK);
+}
+
+Test(space, a_full_member_finishes_its_writes_when_it_is_set_aside) {
+    delete_until_set_aside(fill_one_disk);
+}
+
+Test(space, a_failing_member_finishes_its_writes_when_it_is_set_aside) {
+    delete_until_set_aside(advertise_failing);
+}
+
 Test(space, rewrites_of_missed_keys_leave_space_for_deletions) {
     form(3, MIB);
     leave_free(1, 2);
