@@ -171,8 +171,9 @@ enum henge_transfers_state {
  *
  * HENGE_INVALID: an option is out of range. HENGE_FULL: the node has 32 stores, or no capacity for
  * another reader, subscription or metadata pair. HENGE_CONFLICT: an earlier run was
- * HENGE_TRANSFERS_REFUSED; exit as for that. HENGE_STOPPED, HENGE_NO_MEMORY.
- * [may block, for disk reads] */
+ * HENGE_TRANSFERS_REFUSED; exit as for that. The call first waits up to 5 s for the join, to find
+ * out whether the node has to leave. HENGE_STOPPED, HENGE_NO_MEMORY.
+ * [may block, for disk reads, and for the join and the leave before HENGE_CONFLICT] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_transfers_create(struct henge_node *node, const struct henge_transfers_options *options,
                        struct henge_transfers **transfers_out);

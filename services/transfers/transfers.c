@@ -30,6 +30,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "core/events/subscriptions.h"
+#include "core/threads/app_loop.h"
 #include "services/transfers/transfers_internal.h"
 #include "henge/events.h"
 #include <stdlib.h>
@@ -37,6 +38,9 @@
 #include <unistd.h>
 
 enum { EVENTS_CAPACITY = 16 };
+/* How long a member with a saved refusal waits for its join, and how often it checks. */
+#define PLACE_WAIT_NS (5 * NS_PER_S)
+#define PLACE_CHECK_NS (20 * NS_PER_MS)
 
 /* Every view change that can affect a transfer is accompanied by one of these events. */
 static const uint32_t events_mask = 1u << HENGE_RING_CHANGED | 1u << HENGE_MEMBER_JOINED |
@@ -94,13 +98,34 @@ static enum henge_status attach(struct henge_transfers *transfers, const char *n
 }
 
 /* Returns whether this member may be one that the cluster has kept in its ring. */
-static bool has_place(const struct henge_transfers *transfers) {
+static bool may_have_place(const struct henge_transfers *transfers) {
     const struct henge_view *view;
+    if (!henge_node_has_majority(transfers->node)) {
+        return true;
+    }
     henge_reader_begin(transfers->reader, &view);
     const struct henge_ring *ring = ring_of(transfers, view, HENGE_RING_CURRENT);
     const bool is_owner = henge_ring_name(ring, henge_view_self(view)) != NULL;
+    const bool is_pending = henge_view_is_ring_pending(view);
     henge_reader_end(transfers->reader);
-    return is_owner || !henge_node_has_majority(transfers->node);
+    return is_owner || is_pending;
+}
+
+/* Returns whether a member with a saved refusal must leave (see withdraw in admission.c). It must
+ * not if another disk has a place under its name. Only the cluster's ring shows that, and the join
+ * that delivers it may still be in progress. */
+static bool must_withdraw(const struct henge_transfers *transfers) {
+    if (!disk_is_withdrawing(transfers)) {
+        return false;
+    }
+    const uint64_t deadline_ns = env_now_ns(transfers->env) + PLACE_WAIT_NS;
+    while (may_have_place(transfers)) {
+        if (env_now_ns(transfers->env) >= deadline_ns) {
+            return false;
+        }
+        app_loop_pause(PLACE_CHECK_NS);
+    }
+    return true;
 }
 
 static uint64_t own_generation(const struct henge_transfers *transfers) {
@@ -204,8 +229,8 @@ enum henge_status henge_transfers_create(struct henge_node *node,
         status = open(transfers, &options);
     }
     node_exit(node);
-    if (status == HENGE_CONFLICT && disk_is_withdrawing(transfers) && !has_place(transfers)) {
-        (void)!henge_node_leave(node, WITHDRAWAL_MS); /* see withdraw in admission.c */
+    if (status == HENGE_CONFLICT && must_withdraw(transfers)) {
+        (void)!henge_node_leave(node, WITHDRAWAL_MS);
     } else if (status == HENGE_CONFLICT) {
         (void)!henge_node_prepare_restart(node, 0); /* so that henge_close does not leave */
     }

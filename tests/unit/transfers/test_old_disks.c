@@ -69,8 +69,7 @@ static void expect_refused(int host, const char *reason) {
     }
 }
 
-Test(old_disks, an_evicted_disk_is_refused_until_an_operator_overrides_that) {
-    struct henge_transfers *transfers;
+static void evict_and_refuse(void) {
     set_removal_delay(LONG_DELAY);
     form(MEMBERS);
     stores_stop(LAST);
@@ -81,16 +80,61 @@ Test(old_disks, an_evicted_disk_is_refused_until_an_operator_overrides_that) {
     stores_stop(LAST);
     run(30 * SECOND);
     cr_expect_null(condition_of(hosts[0].node, "members_down"), "it is an owner again");
+}
+
+static void use_another_disk_for_a_while(void) {
+    stores_copy_files(LAST, "", "old-");
+    stores_wipe(LAST);
+    start_empty(LAST, 0);
+    stores_settle();
+    stores_stop(LAST);
+    stores_copy_files(LAST, "old-", "");
+}
+
+static uint64_t deaf_until_ms;
+
+static bool deafen_last(struct host_datagram *datagram) {
+    hosts[LAST].has_no_streams = hosts_now_ms() < deaf_until_ms;
+    return datagram->to != LAST || !hosts[LAST].has_no_streams;
+}
+
+/* With a delay, the others learn of the member before the transfers are created, but its own join
+ * completes only afterwards. */
+static void start_with_saved_refusal(uint64_t join_delay_ms) {
+    struct henge_transfers *transfers;
+    deaf_until_ms = hosts_now_ms() + join_delay_ms;
+    hosts_tap = deafen_last;
     cr_assert_eq(host_start(LAST), HENGE_OK);
-    cr_assert_eq(host_join(LAST, 0, HOSTS_WAIT_MS), HENGE_OK);
+    cr_assert_eq(host_join(LAST, 0, 100), join_delay_ms == 0 ? HENGE_OK : HENGE_TIMEOUT);
     cr_expect_eq(henge_transfers_create(hosts[LAST].node, &stores_options, &transfers),
                  HENGE_CONFLICT);
+    stores_run(2 * SECOND); /* the application takes a moment to exit */
     host_stop(LAST);
     run(30 * SECOND);
+}
+
+Test(old_disks, an_evicted_disk_is_refused_until_an_operator_overrides_that) {
+    evict_and_refuse();
+    start_with_saved_refusal(0);
     cr_expect_null(condition_of(hosts[0].node, "members_down"), "it is an owner again");
     stores_options.is_restored = true;
     expect_admitted_with_data(LAST);
     cr_expect_eq(stores[0][0].sources_seen >> LAST, 1);
+}
+
+Test(old_disks, a_refused_member_leaves_even_if_it_is_still_joining) {
+    evict_and_refuse();
+    start_with_saved_refusal(SECOND);
+    cr_expect_null(condition_of(hosts[0].node, "members_down"), "it is an owner again");
+}
+
+Test(old_disks, but_not_if_another_disk_has_a_place_under_its_name) {
+    evict_and_refuse();
+    use_another_disk_for_a_while();
+    start_with_saved_refusal(SECOND);
+    start_with_saved_refusal(0);
+    cr_expect_eq(henge_transfers_waits_for(stores[0][0].transfers, NULL, 0), 1,
+                 "it keeps its place");
 }
 
 Test(old_disks, a_full_disk_keeps_its_identity) {
@@ -156,12 +200,7 @@ Test(old_disks, two_evicted_members_that_meet_first_leave_no_holder_behind) {
 Test(old_disks, a_superseded_disk_is_refused) {
     form(MEMBERS);
     stores_stop(LAST);
-    stores_copy_files(LAST, "", "old-");
-    stores_wipe(LAST);
-    start_empty(LAST, 0);
-    stores_settle();
-    stores_stop(LAST);
-    stores_copy_files(LAST, "old-", "");
+    use_another_disk_for_a_while();
     expect_refused(LAST, "another disk");
     cr_expect_eq(henge_transfers_waits_for(stores[0][0].transfers, NULL, 0), 1,
                  "it keeps its place");
