@@ -6,6 +6,7 @@
 #include "rpc.h"
 
 #include <err.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,8 +27,25 @@ struct http_request {
 
 /* --- Parsing --- */
 
+/* On a socket with a timeout, a call fails with EINTR if the process is paused and resumed, even
+ * without a signal handler. */
+static bool read_bytes(FILE *input, char *bytes, size_t size) {
+    size_t done = 0;
+    do {
+        clearerr(input);
+        done += fread(bytes + done, 1, size - done, input);
+    } while (done < size && ferror(input) && errno == EINTR);
+    return done == size;
+}
+
 static bool read_line(FILE *input, char line[LINE_BYTES]) {
-    return fgets(line, LINE_BYTES, input) != NULL && strchr(line, '\n') != NULL;
+    for (size_t i = 0; i + 1 < LINE_BYTES && read_bytes(input, &line[i], 1); i++) {
+        if (line[i] == '\n') {
+            line[i + 1] = '\0';
+            return strlen(line) == i + 1;
+        }
+    }
+    return false;
 }
 
 static bool has_name(const char *header, const char *name) {
@@ -44,8 +62,8 @@ static const char *read_body(FILE *input, struct http_request *request) {
             if (!has_length && strcmp(request->method, "PUT") == 0) {
                 return "PUT needs a Content-Length; chunked bodies are not supported\n";
             }
-            const size_t size = fread(request->body, 1, request->body_size, input);
-            return size == request->body_size ? NULL : "the body is shorter than Content-Length\n";
+            const bool is_whole = read_bytes(input, request->body, request->body_size);
+            return is_whole ? NULL : "the body is shorter than Content-Length\n";
         }
         if (has_name(header, "Content-Length:")) {
             const char *number = strchr(header, ':') + 1;
@@ -88,7 +106,13 @@ static struct slice text(const char *string) {
 /* A client that has gone away does not need the response, so errors are ignored. */
 static void respond(int client, const char *status, struct slice body) {
     dprintf(client, "HTTP/1.0 %s\r\nContent-Length: %zu\r\n\r\n", status, body.size);
-    send(client, body.bytes, body.size, 0);
+    for (size_t done = 0; done < body.size;) { /* see read_bytes */
+        const ssize_t sent = send(client, body.bytes + done, body.size - done, 0);
+        if (sent < 0 && errno != EINTR) {
+            return;
+        }
+        done += sent > 0 ? (size_t)sent : 0;
+    }
 }
 
 static void serve_read(struct worker *worker, int client, struct record record) {

@@ -13,6 +13,7 @@ import shutil
 import signal
 import socket
 import sys
+import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
@@ -229,6 +230,18 @@ def check_bad_requests(host):
     until(lambda: request(host, "DELETE", key)[0] != 200 and "cannot delete it")
 
 
+def check_pause_during_request(member):
+    """A pause interrupts the server's read, wherever in the request that is."""
+    with socket.create_connection((member.host, PORT)) as client:
+        for part in (b"POST /key HT", b"TP/1.1\r\nContent-Length: 2\r\n\r\na"):
+            client.sendall(part)
+            time.sleep(0.1)  # if the server is not reading by then, the check only proves less
+            member.pause()
+            member.resume()
+        client.sendall(b"b")
+        assert client.makefile("rb").readline().split()[1] == b"501"
+
+
 def main():
     members = [Member() for _ in range(5)]
     clients = Clients(8000 if IS_LONG else 400, lambda: [member.host for member in members])
@@ -243,6 +256,7 @@ def main():
         member.start()
     settle(members)
     check_bad_requests(members[0].host)
+    check_pause_during_request(members[0])
     clients.each(Client.fill)
     for step in 2 * [*steps, roll_out, roll_out_onto_empty_disks] if IS_LONG else steps:
         with clients.load(step.__name__):
