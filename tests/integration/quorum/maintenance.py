@@ -101,15 +101,20 @@ def replace_disk(members, clients):
 
 
 def add_member(members, clients):
-    """The other members stay ready while the ring changes."""
-    added = Member()
+    """The other members stay ready while the ring changes. The exception is one that suspects
+    others, as it may on a busy machine, because that can cost it its majority."""
+    log_sizes = {member: len(member.log()) for member in members}
+    added, unready = Member(), set()
     added.start()
 
     def problem():
-        assert all(member.is_ready() for member in members)
+        unready.update(member for member in members if not member.is_ready())
         return not added.is_ready() and f"{added.name} is not ready"
 
     until(problem)
+    for member in unready:
+        log = member.log()[log_sizes[member]:]
+        assert "is suspected" in log and "does not have its data" not in log, log
     assert added.records() > 0
     members.append(added)
 
