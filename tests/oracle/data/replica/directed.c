@@ -142,7 +142,7 @@ static void slow_write(void) {
     stage_begin(stage.first, ACTION_PUT, 0);
     stage_depose_secretly();
     stage_begin(stage.second, ACTION_GET, 0);
-    world_run(400);
+    world_run(1400); /* longer than the second owner waits for the first to finish its writes */
     stage_resume(stage.second);
     world_run(500);
 }
