@@ -386,7 +386,13 @@ void stream_hub_step(struct stream_hub *hub, uint64_t now_ns) {
         heap_set(&hub->deadlines, index_of(hub, stream), now_ns + time_allowed_ns(stream));
     }
     while (heap_deadline(&hub->deadlines) <= now_ns) {
-        hub_close(hub, &hub->streams[heap_top(&hub->deadlines)], false);
+        struct hub_stream *stream = &hub->streams[heap_top(&hub->deadlines)];
+        /* The kernel must not keep retransmitting over a link that may be congested. A half-open
+         * stream has sent nothing, and a late messenger relies on its orderly close. */
+        if (!stream->is_half_open) {
+            stream_reset_on_close(hub->settings.transport, stream->id);
+        }
+        hub_close(hub, stream, false);
     }
     if (hub->is_short_of_buffers && hub->pool.free_count > 0) {
         pump_waiting(hub);

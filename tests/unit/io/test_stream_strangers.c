@@ -1,6 +1,7 @@
 /* Streams of strangers: forged, broken, slow and random. */
 #include "io/transport/socket.h"
 #include "tests/unit/io/stream_world.h"
+#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -170,6 +171,25 @@ Test(stream_epoll, silent_strangers_do_not_lock_out_an_authentic_client, .timeou
 
 Test(stream_auto, silent_strangers_do_not_lock_out_an_authentic_client, .timeout = CASE_LIMIT_S) {
     keep_out_silent_strangers(HENGE_TRANSPORT_AUTO);
+}
+
+/* After an orderly close, the kernel would go on retransmitting what the peer has not received. */
+Test(stream_epoll, a_stream_that_times_out_is_reset, .timeout = CASE_LIMIT_S) {
+    struct stream_world *world = stream_world_create(HENGE_TRANSPORT_EPOLL);
+    struct sockaddr_storage name;
+    const socklen_t name_bytes = sockaddr_of_address(&world->server_bound, 0, &name);
+    const int peer = socket(AF_INET, SOCK_STREAM, 0);
+    cr_assert_eq(connect(peer, (struct sockaddr *)&name, name_bytes), 0);
+    uint8_t frame[FRAME_BYTES_MAX];
+    const size_t bytes = frame_make(world, &world->keyring, 0, frame);
+    cr_assert_eq(write(peer, frame, bytes), (ssize_t)bytes);
+    STREAM_UNTIL(world, world->request_frames == 1);
+    stream_world_settle(world);
+    advance(world, STREAM_IDLE_MS);
+    STREAM_UNTIL(world, world->server_ended == 1);
+    cr_assert(read(peer, frame, 1) == -1 && errno == ECONNRESET);
+    close(peer);
+    stream_world_destroy(world);
 }
 
 /* A server that is a stranger. */
