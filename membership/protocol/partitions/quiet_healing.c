@@ -22,7 +22,11 @@ void quiet_healing_returned(struct quiet_healing *healing, const struct node_sta
 
 uint32_t quiet_healing_members(const struct quiet_healing *healing,
                                const struct node_state *state) {
-    return state->now_ns < healing->until_ns && !healing->has_older_member ? healing->returned : 0;
+    const bool is_small =
+        healing->returned + state->table.statuses[HENGE_DEAD] <= QUIET_RETURNS_MAX;
+    return state->now_ns < healing->until_ns && is_small && !healing->has_older_member
+               ? healing->returned
+               : 0;
 }
 
 static bool has_lasted(const struct node_state *state, uint64_t duration_ns) {

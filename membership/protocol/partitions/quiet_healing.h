@@ -11,7 +11,8 @@
  *
  * The rack does not depend on that wave. It pulls the members that it considers dead, and
  * challenges its suspects. Releases up to 0.6 do not challenge, so the return of one
- * of those keeps the flood.
+ * of those keeps the flood. So does that of more than QUIET_RETURNS_MAX members, whose records
+ * exceed what gossip can carry: a node that missed the wave would wait for several SYNCs.
  *
  * At other times a refutation races its suspicion, and every node that it reaches first is one that
  * never flags the member. That is worth a flood, and it also applies to a partition that ends
@@ -26,7 +27,7 @@
 #include "membership/state/node_state.h"
 #include "membership/state/transition.h"
 
-enum { HEALING_PERIODS = 5 };
+enum { HEALING_PERIODS = 5, QUIET_RETURNS_MAX = 128 };
 
 /* Start with all zero. */
 struct quiet_healing {

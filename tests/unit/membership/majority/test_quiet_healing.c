@@ -38,6 +38,17 @@ Test(quiet_healing, a_higher_version_gets_one_wave_only_just_after_a_return) {
     cr_assert_not(is_quiet());
 }
 
+Test(quiet_healing, the_return_of_very_many_members_keeps_the_flood) {
+    form_cluster();
+    for (uint32_t i = 0; i < QUIET_RETURNS_MAX; i++) {
+        declare_dead(AWAY);
+        announce(AWAY);
+    }
+    cr_assert(is_quiet());
+    declare_dead(OTHER);
+    cr_assert_not(is_quiet());
+}
+
 Test(quiet_healing, a_short_partition_keeps_the_flood_and_a_tolerated_one_does_not) {
     form_cluster();
     suspect(AWAY);
