@@ -6,7 +6,7 @@
 static enum link_fault_kind link_fault_of(const struct membership *membership) {
     const unsigned findings =
         membership->state.table.live_count > 0 ? membership->link_findings : 0;
-    if ((findings & LINK_DECLARED_DEAD) != 0) {
+    if (node_state_is_shut_out(&membership->state)) {
         return LINK_FAULT_DEAD;
     }
     if ((findings & LINK_STREAMED) != 0) {

@@ -158,7 +158,9 @@ static bool handle_own_state(struct membership *membership, const struct detecto
         state->is_udp_blocked = report->flag;
         return true;
     case REPORT_LINK:
-        membership->link_findings = (uint8_t)report->number;
+        membership->link_findings = (uint8_t)(report->number & ~(uint32_t)LINK_DECLARED_DEAD);
+        state->is_declared_dead = (report->number & LINK_DECLARED_DEAD) != 0;
+        owners_link_changed(membership->owners);
         return true;
     case REPORT_PROBES:
         state->isolation.failed = report->number;

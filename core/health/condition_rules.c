@@ -206,6 +206,12 @@ static bool is_majority_dead(const struct henge_node *node, uint64_t now_ns) {
 }
 
 static void no_majority_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    if (declared_dead_holds(node, 0)) {
+        declared_dead_describe(node, out); /* for its remedy */
+        CONDITION_CAUSE(out, "the majority cannot reach %s, and has gone on without it",
+                        node->config.name);
+        return;
+    }
     const struct head_count count = membership_head_count(node->gossip->membership);
     const uint64_t unreachable = count.suspect + count.missing;
     const bool is_managed = node->gossip->topology != NULL;

@@ -93,7 +93,8 @@ void own_side_update(struct own_side *side, const struct node_state *state) {
     side->history.current = update_standing(&side->cluster, state, deciding_group(state), sample);
     (void)update_standing(&side->role, state, GROUP_ROLE,
                           role_sample != NULL ? role_sample : sample);
-    if (side->presumes_minority) {
+    /* The table of a node that is shut out shows a majority, but that has gone on without it. */
+    if (side->presumes_minority || node_state_is_shut_out(state)) {
         side->history.current = SIDE_MINORITY;
         side->cluster.has_majority = side->role.has_majority = false;
     }

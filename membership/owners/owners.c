@@ -150,6 +150,10 @@ void owners_path_restored(struct owners *owners, uint32_t slot) {
     own_side_reached(&owners->side, owners->state, slot);
 }
 
+void owners_link_changed(struct owners *owners) {
+    own_side_update(&owners->side, owners->state);
+}
+
 void owners_healed(struct owners *owners) {
     own_side_healed(&owners->side, owners->state);
 }

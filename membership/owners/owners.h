@@ -59,6 +59,8 @@ bool owners_accept_synced(const struct owners *owners, const struct update *upda
 void owners_probe_failed(struct owners *owners);
 /* The member in `slot` was unreachable, and has answered a ping. */
 void owners_path_restored(struct owners *owners, uint32_t slot);
+/* node_state_is_shut_out may have changed. */
+void owners_link_changed(struct owners *owners);
 /* Contact with running members has been restored. Call this before owners_member_changed. */
 void owners_healed(struct owners *owners);
 /* This process was paused for long enough to be declared dead. */

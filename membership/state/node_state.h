@@ -113,6 +113,7 @@ struct node_state {
     bool is_overloaded;     /* membership_overloaded */
     bool withholds_ages;    /* its times of death are unconfirmed: death_times.h */
     bool is_udp_blocked;    /* REPORT_UDP_BLOCKED */
+    bool is_declared_dead;  /* LINK_DECLARED_DEAD */
     struct proof own_proof; /* the proof of this node's LEFT */
     struct table table;
     struct tombstones tombstones;
@@ -194,6 +195,12 @@ static inline bool node_state_may_repeat(struct node_state *state, uint32_t slot
     struct repeat_budget *budget = node_state_budget(state, slot);
     return !repeat_budget_is_congested(budget, state->now_ns) ||
            repeat_budget_try(budget, count, state->settings.probe_period_ns, state->now_ns);
+}
+
+/* True if most members consider this node dead, and cannot reach it. A node without peers sends no
+ * probes, so that finding is then out of date. */
+static inline bool node_state_is_shut_out(const struct node_state *state) {
+    return state->is_declared_dead && state->table.live_count > 0;
 }
 
 /* The wall clock, extrapolated from its last reading. */

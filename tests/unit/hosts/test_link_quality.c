@@ -184,6 +184,7 @@ static void expect_to_stay_dead(int seconds) {
         hosts_run(1000);
         cr_assert(has(0, "declared_dead"), "%d in %d, after %d s", inside, count, second);
         cr_assert_not(has(0, "packet_loss") || has(count - 1, "declared_dead"));
+        cr_assert_not(henge_node_has_majority(hosts[0].node));
         cr_assert_eq(host_stats(count - 1).members_alive, (uint64_t)(count - inside));
     }
     cr_assert_eq(host_stats(0).refutations, refutations);
@@ -195,6 +196,7 @@ static void expect_return(void) {
     expect_silence(1, 0);
     for (int i = 0; i < count; i++) {
         cr_assert_eq(host_stats(i).members_alive, (uint64_t)count, "h%d of %d", i, count);
+        cr_assert(henge_node_has_majority(hosts[i].node), "h%d of %d", i, count);
     }
 }
 
