@@ -12,7 +12,9 @@
  * congested zone.
  *
  * A delay that persists although the regular probes lose no ping belongs to the path, and becomes
- * usual. */
+ * usual. The first round-trip times are assumed to be usual, but a process may start while the link
+ * is already congested. If a check fails before such probes have confirmed them, they are rejected,
+ * and any delay is late until it has become usual in that way. */
 #include "membership/detector/detector_internal.h"
 
 #include "base/mutant.h"
@@ -146,6 +148,16 @@ void congestion_probed(struct detector *detector, const struct peer *peer) {
     delay->is_probed = true;
 }
 
+/* A ping crosses an overloaded link only once, so it gets through far more often than an answer. */
+void congestion_pinged(struct detector *detector, const struct incoming *ping) {
+    if (ping->peer != NULL && ping->source->stream == 0) {
+        const uint32_t index =
+            path_budget_of_zone(detector, peers_known(&detector->peers, ping->peer));
+        repeat_budget_heard(&detector->paths.budgets.of[index], detector->settings.period_ns,
+                            detector->now_ns);
+    }
+}
+
 bool congestion_acked(struct detector *detector, const struct incoming *ack) {
     const struct detector_settings *settings = &detector->settings;
     const uint32_t us = round_trip_us(detector, ack);
@@ -155,13 +167,18 @@ bool congestion_acked(struct detector *detector, const struct incoming *ack) {
     const uint32_t slot = peers_slot(&detector->peers, ack->peer);
     const uint32_t index = path_budget_of_zone(detector, peers_known(&detector->peers, ack->peer));
     struct zone_delay *delay = &detector->paths.zones[index].delay;
-    const uint64_t margin_us = max_of(2 * settings->timeout_min_ns, LATE_MIN_NS) / NS_PER_US;
-    delay->usual_us = delay->usual_us != 0 ? delay->usual_us : us;
+    const uint32_t margin_us = us_of(LATE_MIN_NS);
+    if (delay->usual_us == 0 && delay->baseline == BASELINE_ASSUMED) {
+        delay->usual_us = us;
+    }
     const bool is_first_try =
         delay->is_probed && ack->message->sequence == detector->probes[0].sequence_direct;
     if (is_first_try) {
         delay->is_probed = false;
         delay->first_tries = (uint8_t)min_of(delay->first_tries + 1, (int)LOSSLESS_PROBES);
+    }
+    if (delay->first_tries == LOSSLESS_PROBES) {
+        delay->baseline = BASELINE_CONFIRMED;
     }
     repeat_budget_heard(&detector->paths.budgets.of[index], settings->period_ns, detector->now_ns);
     if (us <= delay->usual_us + margin_us) {
@@ -169,8 +186,9 @@ bool congestion_acked(struct detector *detector, const struct incoming *ack) {
         delay->clear_until_ns = detector->now_ns + CALM_PERIODS * settings->period_ns;
     }
     bool is_report_due = false;
-    if (us > max_of(delay->usual_us, distance_us(detector, ack->peer)) + margin_us &&
-        !MUTANT(CONGESTION_UNNOTICED)) {
+    const uint32_t peer_us =
+        delay->baseline != BASELINE_REJECTED ? distance_us(detector, ack->peer) : 0;
+    if (us > max_of(delay->usual_us, peer_us) + margin_us && !MUTANT(CONGESTION_UNNOTICED)) {
         note_late_peer(detector, ack->peer, us);
         is_report_due = note_late_zone(detector, index, slot, us);
     } else {
@@ -184,6 +202,10 @@ bool congestion_acked(struct detector *detector, const struct incoming *ack) {
 void congestion_check_failed(struct detector *detector, uint32_t index) {
     struct zone_delay *delay = &detector->paths.zones[index].delay;
     delay->late_count = (uint16_t)max_of((int)delay->late_count, LATE_LEAD / 2);
+    if (delay->baseline == BASELINE_ASSUMED) {
+        delay->baseline = BASELINE_REJECTED;
+        delay->usual_us = 0;
+    }
 }
 
 bool congestion_is_ruled_out(const struct detector *detector, uint32_t index) {

@@ -429,6 +429,8 @@ void datagram_path_probe_failed(struct detector *detector);
 void congestion_sequence_used(struct detector *detector);
 /* A periodic probe of this peer starts. */
 void congestion_probed(struct detector *detector, const struct peer *peer);
+/* Call it for each PING for this incarnation. */
+void congestion_pinged(struct detector *detector, const struct incoming *ping);
 /* Call it for a known peer's own ACK. Returns true if its zone is to be reported as congested. */
 bool congestion_acked(struct detector *detector, const struct incoming *ack);
 /* These two take the index of a zone's budget. */

@@ -86,6 +86,21 @@ bool paths_acked(struct detector *detector, uint32_t slot, bool is_by_stream) {
     return flags != 0;
 }
 
+/* A sweep can overload a link, and then finds only the losses that it has caused. Restoring those
+ * paths one by one would keep the link full for a time that grows with the cluster. */
+void paths_congested(struct detector *detector, uint32_t budget) {
+    if (!path_sweep_has_recent_finds(detector)) {
+        return;
+    }
+    for (uint32_t i = detector->paths.unreachable.count; i > 0; i--) {
+        const struct flagged_slot entry = detector->paths.unreachable.entries[i - 1];
+        if ((entry.flags & (PATH_SWEPT | PATH_FILTERED)) == PATH_SWEPT &&
+            path_budget_index(detector, entry.slot) == budget) {
+            set_flags(detector, entry.slot, 0);
+        }
+    }
+}
+
 /* A forwarded ACK can arrive after its peer has died or left. Nothing would repair that path. */
 static bool is_retried(const struct detector *detector, uint32_t slot) {
     return path_is_tracked(peers_known(&detector->peers, peers_at(&detector->peers, slot)));

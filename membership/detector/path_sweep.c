@@ -54,6 +54,12 @@ void path_sweep_extend(struct path_sweep *sweep) {
     sweep->found++;
 }
 
+bool path_sweep_has_recent_finds(const struct detector *detector) {
+    const struct path_sweep *sweep = &detector->paths.sweep;
+    return sweep->found > 0 &&
+           detector->now_ns < sweep->due_ns + SWEEP_GAP_PERIODS * detector->settings.period_ns;
+}
+
 static void choose_order(struct detector *detector) {
     struct path_sweep *sweep = &detector->paths.sweep;
     sweep->slots = detector->peers.capacity;

@@ -97,6 +97,8 @@ struct path_retries {
     uint64_t due_ns, stream_due_ns, inquiry_due_ns;
 };
 
+enum baseline { BASELINE_ASSUMED, BASELINE_REJECTED, BASELINE_CONFIRMED };
+
 /* Round-trip times to a zone: see congestion.c. */
 struct zone_delay {
     uint32_t usual_us, standing_us;
@@ -105,6 +107,7 @@ struct zone_delay {
     uint32_t late_us, late_at_us;
     uint8_t first_tries; /* consecutive periodic probes whose first ping was answered */
     bool is_probed;      /* that of the latest one has not been yet */
+    uint8_t baseline;    /* enum baseline */
     uint64_t next_report_ns;
     uint64_t clear_until_ns; /* a while after the latest answer; 0 if that was late */
     uint64_t doubted_ns;     /* when a peer last needed a check */
@@ -148,6 +151,8 @@ void paths_step(struct detector *detector, uint64_t watermark_ns);
 uint64_t paths_deadline(const struct detector *detector);
 /* The peer's own ACK has arrived. Returns whether its path was in doubt. */
 bool paths_acked(struct detector *detector, uint32_t slot, bool is_by_stream);
+/* The zone with this budget is congested, so what a sweep has just found there is withdrawn. */
+void paths_congested(struct detector *detector, uint32_t budget);
 /* There is evidence that the peer is in contact with another member. */
 void paths_reached_by_others(struct detector *detector, uint32_t slot);
 /* Call it after the peer in this slot was updated, replaced or removed. */
@@ -194,6 +199,7 @@ uint32_t path_sweep_next_tracked(struct detector *detector);
 void path_sweep_begin(struct detector *detector);
 /* One of the sweep's checks has failed, so it is worth continuing. */
 void path_sweep_extend(struct path_sweep *sweep);
+bool path_sweep_has_recent_finds(const struct detector *detector);
 void path_sweep_step(struct detector *detector);
 uint64_t path_sweep_deadline(const struct detector *detector);
 

@@ -96,6 +96,7 @@ static void receive_ping(struct detector *detector, const struct incoming *incom
         return;
     }
     own_pinged(detector);
+    congestion_pinged(detector, incoming);
     link_quality_received(detector, incoming);
     if (incoming->source->stream != 0) {
         datagram_path_pinged(detector, &ping->header);
@@ -228,6 +229,7 @@ static void receive_ack(struct detector *detector, struct incoming *incoming) {
             const uint32_t slot = peers_slot(&detector->peers, incoming->peer);
             (void)notify(detector,
                          &(struct detector_report){.kind = REPORT_CONGESTED, .slot = slot});
+            paths_congested(detector, path_budget_index(detector, slot));
         }
     }
 }

@@ -19,7 +19,7 @@
  * A zone whose answers are late is *congested* (detector/congestion.c). An answer then pays back
  * only its question, and the window also has to pay for what is otherwise free: verifications,
  * redundant gossip, deferred challenges and return notices. The reserve is locked too, but only
- * while answers keep arriving, because a congested link may fail completely. Work that is merely
+ * while packets keep arriving, because a congested link may fail completely. Work that is merely
  * postponed must not all start when the congestion ends, so it is dropped or stays on the budget.
  *
  * The detector and gossip threads share no state, so each keeps the accounts for its own messages,
@@ -65,7 +65,7 @@ void repeat_budget_congested(struct repeat_budget *budget, uint64_t period_ns, u
 /* Returns whether the zone is congested, or was within BUDGET_RESERVE_PERIODS. */
 bool repeat_budget_was_congested(const struct repeat_budget *budget, uint64_t period_ns,
                                  uint64_t now_ns);
-/* An answer has arrived from the zone, so its link has not failed. */
+/* A packet has arrived from the zone, so its link has not failed. */
 void repeat_budget_heard(struct repeat_budget *budget, uint64_t period_ns, uint64_t now_ns);
 static inline bool repeat_budget_is_congested(const struct repeat_budget *budget, uint64_t now_ns) {
     return now_ns < budget->congested_until_ns;

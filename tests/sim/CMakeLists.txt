@@ -42,8 +42,10 @@ foreach(policy cache storage)
     henge_sim_test(sim_slow_and_lossy_${policy} TIER ci PROGRAM henge_sim
         ARGUMENTS --scenario slow-and-lossy --var POLICY=${policy} --seeds 2 --shrink 0)
 endforeach()
-henge_sim_test(sim_thin_rack TIER ci PROGRAM henge_sim
-    ARGUMENTS --scenario ${CMAKE_CURRENT_SOURCE_DIR}/thin_rack.sim --seeds 5 --shrink 0)
+foreach(name thin_rack thin_restart thin_wan)
+    henge_sim_test(sim_${name} TIER ci PROGRAM henge_sim
+        ARGUMENTS --scenario ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sim --seeds 5 --shrink 0)
+endforeach()
 henge_sim_test(sim_late_bridge TIER ci PROGRAM henge_sim
     ARGUMENTS --scenario ${CMAKE_CURRENT_SOURCE_DIR}/late_bridge.sim --shrink 0)
 henge_sim_test(sim_remote_site TIER ci PROGRAM henge_sim

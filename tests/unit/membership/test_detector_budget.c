@@ -152,6 +152,45 @@ Test(budget, a_congested_link_that_fails_is_noticed_quickly) {
     cr_assert_eq(unreachable_count(), NODES - 1);
 }
 
+static bool drops_acks(const struct world_sent *sent) {
+    return sent->to == 0 && sent->message.header.type == MESSAGE_ACK;
+}
+
+Test(budget, a_congested_link_has_not_failed_while_pings_arrive) {
+    world.latency_ns = 100 * NS_PER_MS;
+    world.drops = drops_first_tries;
+    (void)hinted_probes_in(20);
+    world.drops = drops_acks;
+    for (uint32_t i = 0; i < 6; i++) {
+        const struct probe_message ping = world_ping(1, 0);
+        world_forge(0, &world.nodes[1].address, self->generation, &ping);
+        run_long(1);
+    }
+    cr_assert(path_budget_is_queued(self->detector, peers_at(&self->detector->peers, 1 + 1)));
+}
+
+/* Some of the zone's peers stay silent, and the others answer late. */
+static uint32_t unreachable_after_congestion(uint32_t periods_after_sweep) {
+    (void)cut(1, 2 * ZONES);
+    run_long(periods_after_sweep);
+    world.latency_ns = 100 * NS_PER_MS;
+    for (uint32_t i = 0; i < 40 && self->congestions == 0; i++) {
+        hint(1 + ZONES + 2 * ZONES * (i % (PER_ZONE / 2)));
+        world_run(PERIOD / 4);
+    }
+    cr_assert_gt(self->congestions, 0);
+    return unreachable_count();
+}
+
+Test(budget, congestion_withdraws_what_a_sweep_has_just_found) {
+    cr_assert_leq(unreachable_after_congestion(0), 2);
+}
+
+Test(budget, congestion_does_not_withdraw_what_an_earlier_sweep_has_found) {
+    const uint32_t count = unreachable_after_congestion(60);
+    cr_assert_eq(count, (uint32_t)__builtin_popcountll(cut_peers));
+}
+
 Test(budget, a_delay_without_loss_becomes_usual) {
     world.latency_ns = 200 * NS_PER_MS;
     (void)hinted_probes_in(120);
