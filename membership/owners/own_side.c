@@ -170,8 +170,14 @@ static uint64_t renewal_deadline(const struct own_side *side, const struct node_
  * Even if the table shows no majority either, the return of a single member could change that. */
 static bool contradicts_table(const struct quorum_check *check, const struct node_state *state,
                               enum group group) {
-    return side_in(state, group, check->result) != SIDE_MAJORITY &&
-           sample_count_of(check->result, state, group).silent > 0;
+    const struct sample_count count = sample_count_of(check->result, state, group);
+    /* A node whose probes all succeed does reach its cluster, if only indirectly or over TCP. That
+     * may just be luck while there are suspects, or if few members are silent. */
+    const bool is_reached =
+        state->isolation.failed == 0 &&
+        state->owners->groups[owner_list_electorate(state->owners)].suspect == 0 &&
+        4 * count.silent >= count.answered;
+    return side_in(state, group, check->result) != SIDE_MAJORITY && count.silent > 0 && !is_reached;
 }
 
 static void start_check(struct standing *standing, struct node_state *state, enum group group,
@@ -190,12 +196,9 @@ static void start_check(struct standing *standing, struct node_state *state, enu
 static void renew_quorum_checks(struct own_side *side, struct node_state *state) {
     const struct owner_list *list = state->owners;
     const enum group electorate = owner_list_electorate(list);
-    /* A node whose probes all succeed does reach its cluster, if only indirectly or over TCP. While
-     * there are suspects, that may just be luck. */
     const bool is_still_needed =
-        (state->isolation.failed > 0 || list->groups[electorate].suspect > 0) &&
-        (contradicts_table(&side->cluster.quorum_check, state, electorate) ||
-         contradicts_table(&side->role.quorum_check, state, GROUP_ROLE));
+        contradicts_table(&side->cluster.quorum_check, state, electorate) ||
+        contradicts_table(&side->role.quorum_check, state, GROUP_ROLE);
     const bool starts = (side->wants_quorum_check || is_still_needed) && !state->is_udp_blocked &&
                         !MUTANT(QUORUM_UNCHECKED);
     /* A few lucky answers must not overturn the result of a whole sample. */
