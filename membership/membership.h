@@ -102,6 +102,9 @@ uint32_t membership_absences(const struct membership *membership);
 bool membership_has_majority(const struct membership *membership);
 /* The same among the owners that have this node's role. */
 bool membership_has_role_majority(const struct membership *membership);
+/* True if it claims a majority, but seems to reach less than three fifths while others are silent.
+ * A quorum check's sample cannot decide that, so its suspicions must not wait for any budget. */
+bool membership_majority_is_in_doubt(const struct membership *membership);
 /* The numbers behind membership_has_majority, for people. */
 struct head_count membership_head_count(const struct membership *membership);
 const struct owner_list *membership_owner_list(const struct membership *membership);

@@ -95,6 +95,12 @@ const char *membership_verify_owners(const struct membership *membership) {
     return owners_verify(membership->owners);
 }
 
+bool membership_majority_is_in_doubt(const struct membership *membership) {
+    const struct head_count count = owners_head_count(membership->owners);
+    return owners_have_majority(membership->owners) && count.suspect > 0 &&
+           5 * count.alive < 3 * head_count_total(count);
+}
+
 bool membership_has_majority(const struct membership *membership) {
     return owners_have_majority(membership->owners);
 }

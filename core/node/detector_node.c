@@ -88,6 +88,10 @@ void detector_node_message(struct detector_node *node, const struct role_message
                            message->as.incarnation.version);
         break;
     case ROLE_VERIFY:
+    case ROLE_VERIFY_URGENTLY:
+        if (message->kind == ROLE_VERIFY_URGENTLY) {
+            detector_majority_in_doubt(detector);
+        }
         detector_verify(detector, message->as.incarnation.slot, message->as.incarnation.generation,
                         message->as.incarnation.version, message->flag);
         break;

@@ -90,8 +90,10 @@ bool gossip_detector_on_verify(void *context, uint32_t slot, bool reports_failur
         return false;
     }
     const struct member *member = membership_member(node->membership, slot);
-    struct role_message message = {
-        .kind = ROLE_VERIFY, .flag = reports_failure, .node = node->settings.id};
+    const bool is_urgent = membership_majority_is_in_doubt(node->membership);
+    struct role_message message = {.kind = is_urgent ? ROLE_VERIFY_URGENTLY : ROLE_VERIFY,
+                                   .flag = reports_failure,
+                                   .node = node->settings.id};
     message.as.incarnation.slot = slot;
     message.as.incarnation.generation = member_generation(member);
     message.as.incarnation.version = member->version;

@@ -100,6 +100,9 @@ void detector_peers_clear(struct detector *detector);
  * single ping and no failure is reported. */
 void detector_verify(struct detector *detector, uint32_t slot, uint64_t generation,
                      uint32_t version, bool reports_failure);
+/* Only suspicions can decide whether this node still has a majority. For two periods, congestion
+ * therefore does not hold back verifications. */
+void detector_majority_in_doubt(struct detector *detector);
 /* Refutes a suspicion in this generation. The new version, max(own, reported) + 1, is reported as
  * REPORT_SELF_VERSION. */
 void detector_suspected(struct detector *detector, uint64_t generation, uint32_t version);

@@ -3,6 +3,7 @@
  * A check draws all of its pings before it starts, so it never has to stop halfway. In the end,
  * only the pings that were lost on a working path stay spent. Those are a sign of congestion,
  * whereas the pings to a partitioned peer are refunded when it returns. */
+#include "membership/detector/detector.h"
 #include "membership/detector/detector_internal.h"
 
 /* Checks in a full reserve, beyond one for each peer. */
@@ -39,6 +40,14 @@ bool path_budget_draw(struct detector *detector, uint32_t index) {
 void path_budget_refund(struct detector *detector, uint32_t index, uint32_t lost_pings) {
     repeat_budget_refund(&detector->paths.budgets.of[index], CHECK_PINGS - lost_pings,
                          reserve_size(detector, index), detector->settings.period_ns);
+}
+
+void detector_majority_in_doubt(struct detector *detector) {
+    detector->paths.exempt_until_ns = detector->now_ns + 2 * detector->settings.period_ns;
+}
+
+bool path_budget_is_exempt(const struct detector *detector) {
+    return detector->now_ns < detector->paths.exempt_until_ns;
 }
 
 bool path_budget_allows(struct detector *detector, const struct peer *peer, uint32_t pings) {

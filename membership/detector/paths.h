@@ -131,6 +131,7 @@ struct paths {
     struct path_retries retries;
     struct repeat_budgets budgets;
     struct path_zone zones[BUDGETS]; /* by the index of their budget */
+    uint64_t exempt_until_ns;        /* see detector_majority_in_doubt */
     uint64_t lag_faded_ns;
     uint32_t strain_us;     /* the longest delay that was reported since the last step */
     uint32_t tracked_count; /* of the peers that are probed */
@@ -221,6 +222,8 @@ bool path_budget_is_congested(const struct detector *detector, uint32_t index);
 bool path_budget_is_peer_congested(const struct detector *detector, uint32_t slot);
 /* Returns whether the peer's link is congested, and has not gone silent. */
 bool path_budget_is_queued(const struct detector *detector, const struct peer *peer);
+/* See detector_majority_in_doubt. */
+bool path_budget_is_exempt(const struct detector *detector);
 /* Pays for this many other pings, if the peer's zone is congested. */
 bool path_budget_allows(struct detector *detector, const struct peer *peer, uint32_t pings);
 

@@ -346,8 +346,10 @@ static void begin_verification(struct detector *detector, struct probe *probe) {
     const bool is_refuted = peers_known(&detector->peers, peer)->version > probe->target.version;
     const bool is_healthy = !local_health_is_poor(&detector->health);
     const bool is_probe = (is_healthy && probe->reports_failure) || probe->is_hinted;
+    const bool is_urgent = probe->reports_failure && path_budget_is_exempt(detector);
     const bool is_sent =
-        !is_refuted && path_budget_allows(detector, peer, is_probe ? PROBE_PINGS : 1);
+        !is_refuted &&
+        (is_urgent || path_budget_allows(detector, peer, is_probe ? PROBE_PINGS : 1));
     if (is_probe && is_sent) {
         probe->reports_failure = is_healthy;
         probing_begin(detector, probe, probe->target, verification_length(detector, peer));

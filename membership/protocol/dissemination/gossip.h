@@ -85,6 +85,7 @@ struct gossip {
     uint64_t fresh_due_ns, repeat_due_ns, tick_due_ns;
     uint64_t fresh_sent_ns;                   /* when a first wave was last sent */
     bool has_backlog;                         /* membership_backlog */
+    bool is_majority_in_doubt;                /* membership_majority_is_in_doubt */
     bool is_tick_hastened;                    /* gossip_hasten_tick */
     uint8_t repeat_deferrals, tick_deferrals; /* consecutive deferrals */
     /* In profiles that are not event-driven, ticks fall on phase + n * tick. */

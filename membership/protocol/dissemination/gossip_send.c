@@ -133,11 +133,13 @@ static void fill(struct gossip *gossip, struct node_state *state, struct packet 
 }
 
 /* One copy in a zone is enough, so most can be left out while its link is congested. This node's
- * own updates never are. */
-static bool send_to(struct node_state *state, struct packet *packet, uint32_t slot) {
+ * own updates never are, nor any while they may decide which side has the majority. */
+static bool send_to(const struct gossip *gossip, struct node_state *state, struct packet *packet,
+                    uint32_t slot) {
     const struct member *member = member_at(state, slot);
     const bool is_whole =
         !node_state_is_in_other_zone(state, slot) || packet->own_count == packet->count ||
+        gossip->is_majority_in_doubt ||
         node_state_may_repeat(state, slot, 1 + (uint32_t)packet->bytes / BUDGET_QUESTION_BYTES);
     if (!is_whole && packet->own_count == 0) {
         return true;
@@ -247,7 +249,7 @@ static uint32_t wave_targets(struct gossip *gossip, struct node_state *state, st
 static void send_to_dead(struct gossip *gossip, struct node_state *state, struct packet *packet) {
     uint32_t dead = targets_dead(state);
     if (dead != NO_SLOT && token_bucket_take(&gossip->bucket, state->now_ns)) {
-        (void)send_to(state, packet, dead);
+        (void)send_to(gossip, state, packet, dead);
     }
 }
 
@@ -256,7 +258,7 @@ static void send_to_reporters(struct gossip *gossip, struct node_state *state,
                               struct packet *packet, uint32_t *targets, uint32_t count) {
     const uint32_t total = targets_add_reporters(state, targets, count);
     for (uint32_t i = count; i < total && token_bucket_take(&gossip->bucket, state->now_ns); i++) {
-        (void)send_to(state, packet, targets[i]);
+        (void)send_to(gossip, state, packet, targets[i]);
     }
 }
 
@@ -274,7 +276,7 @@ static bool send_wave(struct gossip *gossip, struct node_state *state, struct st
     }
     uint32_t copies = 0;
     while (copies < count && token_bucket_take(&gossip->bucket, state->now_ns) &&
-           send_to(state, &packet, targets[copies])) {
+           send_to(gossip, state, &packet, targets[copies])) {
         copies++;
     }
     if (copies == 0) {
@@ -394,7 +396,7 @@ static void step_periodic(struct gossip *gossip, struct node_state *state) {
         gossip->round++;
         fill(gossip, state, &packet, (struct stage){0, TRANSMISSIONS_MAX - 1});
         if (!token_bucket_take(&gossip->bucket, state->now_ns) ||
-            !send_to(state, &packet, targets[i])) {
+            !send_to(gossip, state, &packet, targets[i])) {
             return;
         }
         state->counters.updates_sent += packet.count;

@@ -152,6 +152,26 @@ Test(budget, a_congested_link_that_fails_is_noticed_quickly) {
     cr_assert_eq(unreachable_count(), NODES - 1);
 }
 
+static uint64_t verifications_in(uint32_t periods, bool is_in_doubt) {
+    const uint64_t before = world_counters(0).verifications_sent;
+    for (uint32_t i = 1; i <= periods; i++) {
+        if (is_in_doubt) {
+            detector_majority_in_doubt(self->detector);
+        }
+        detector_verify(self->detector, i + 1, world.nodes[i].generation, 0, true);
+        (void)hinted_probes_in(1);
+    }
+    return world_counters(0).verifications_sent - before;
+}
+
+Test(budget, congestion_does_not_limit_verifications_while_the_majority_is_in_doubt) {
+    world.latency_ns = 100 * NS_PER_MS;
+    world.drops = drops_first_tries;
+    (void)hinted_probes_in(10);
+    cr_assert_leq(verifications_in(10, false), 4);
+    cr_assert_geq(verifications_in(10, true), 8);
+}
+
 static bool drops_acks(const struct world_sent *sent) {
     return sent->to == 0 && sent->message.header.type == MESSAGE_ACK;
 }

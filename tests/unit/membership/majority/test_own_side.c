@@ -70,6 +70,32 @@ Test(own_side, an_isolated_node_finds_out_from_a_sample) {
     cr_assert_eq(side_since(&node->owners->side.history, healed_ns - 1), SIDE_MINORITY);
 }
 
+Test(own_side, successful_probes_do_not_vouch_for_the_one_member_that_decides) {
+    form(21);
+    for_each(11, 20, declare_dead);
+    silence(10);
+    self->isolation.failed = 1;
+    own_side_prove(&node->owners->side, self, 0);
+    run(10 * SECOND);
+    cr_assert_not(membership_has_majority(node));
+    self->isolation.failed = 0;
+    run(30 * SECOND);
+    cr_assert_not(membership_has_majority(node));
+    peers[10].is_silent = false;
+    run(10 * SECOND);
+    cr_assert(membership_has_majority(node));
+}
+
+Test(own_side, a_narrow_majority_is_in_doubt_while_others_are_silent) {
+    form(20);
+    for_each(1, 8, suspect);
+    cr_assert_not(membership_majority_is_in_doubt(node));
+    suspect(9);
+    cr_assert(membership_majority_is_in_doubt(node));
+    for_each(1, 9, declare_dead);
+    cr_assert_not(membership_majority_is_in_doubt(node));
+}
+
 Test(own_side, the_sample_is_not_biased_toward_the_start_of_the_table) {
     form(150);
     for_each(1, QUORUM_CHECK_SAMPLE, silence);
