@@ -28,5 +28,7 @@
 
 /* Any thread. */
 struct service_env *node_env(struct henge_node *node);
+/* Waits for at most timeout_ns. The runtimes that the calling thread drives keep running. */
+void service_pause(uint64_t timeout_ns);
 
 #endif

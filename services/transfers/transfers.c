@@ -30,7 +30,6 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "core/events/subscriptions.h"
-#include "core/threads/app_loop.h"
 #include "services/transfers/transfers_internal.h"
 #include "henge/events.h"
 #include <stdlib.h>
@@ -123,7 +122,7 @@ static bool must_withdraw(const struct henge_transfers *transfers) {
         if (env_now_ns(transfers->env) >= deadline_ns) {
             return false;
         }
-        app_loop_pause(PLACE_CHECK_NS);
+        service_pause(PLACE_CHECK_NS);
     }
     return true;
 }
