@@ -12,7 +12,7 @@
  * *shut out*: it refutes nothing until one of them reaches it. A single such node also sees that it
  * gets no pings (reachability.h), but several behind one firewall keep pinging each other.
  *
- * The findings are only reported, and move no key. Detector thread only. */
+ * The findings move no key, but a node that is shut out has no majority. Detector thread only. */
 #include "membership/detector/detector_internal.h"
 
 #include "base/min_max.h"
