@@ -11,7 +11,7 @@ enum { FEATURES = sizeof(feature_texts) / sizeof(feature_texts[0]) };
 
 /* The numbers are those of henge_version_text. */
 const struct henge_version own_version = {
-    .major = 0, .minor = 7, .patch = 0, .features = (1U << FEATURES) - 1};
+    .major = 0, .minor = 8, .patch = 0, .features = (1U << FEATURES) - 1};
 
 const char *henge_feature_text(uint32_t feature) {
     for (unsigned bit = 0; bit < FEATURES; bit++) {
