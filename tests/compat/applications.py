@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""applications.py BUILD COMMIT: the applications of a release from 0.3.0 on work with this version.
+"""applications.py BUILD COMMIT: the applications of that release work with this version.
 
 Its examples run with these shared libraries, both as compiled against its own headers and after
 recompiling against these. Its servers, command and daemon still compile. kv_upgrade.py and

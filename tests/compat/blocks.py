@@ -1,9 +1,7 @@
 #!/usr/bin/env python3
-"""blocks.py BUILD RELEASE: scripts, MULTI blocks and string commands work in a mixed kv cluster. If
-the release predates scripts, each of them may instead fail clearly and change nothing.
+"""blocks.py BUILD RELEASE: scripts, MULTI blocks and string commands work in a mixed kv cluster.
 
 Exit code 77: the repository has no history of the released version."""
-import collections
 import itertools
 import os
 import sys
@@ -12,7 +10,6 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from harness.kv import KvCluster  # noqa: E402
-from harness.resp import Error  # noqa: E402
 from release import build_release  # noqa: E402
 
 KEYS = [f"key{number}" for number in range(30)]
@@ -29,33 +26,24 @@ def cases(key, sha):
             ([("bitcount", key)], 3, "1")]
 
 
-def main(old_program, new_program, directory, has_scripts):
-    cluster, outcomes = KvCluster(new_program, directory), collections.Counter()
+def main(old_program, new_program, directory):
+    cluster = KvCluster(new_program, directory)
     first, old, third = cluster.members
     old.program = old_program
     with cluster:
         sha = third.ask("script", "load", SCRIPT)
-        for key, member in itertools.product(KEYS, [first, old] if has_scripts else [first]):
-            is_old = first.ask("primary", key) == old.name
+        assert {first.ask("primary", key) for key in KEYS} >= {first.name, old.name}
+        for key, member in itertools.product(KEYS, [first, old]):
             for commands, wanted, value in cases(key, sha):
                 reply = member.ask.pipeline([("set", key, 1), *commands])[-1]
-                if is_refused := isinstance(reply, Error):
-                    assert is_old and not has_scripts, (commands, reply)
-                    assert "upgrade" in reply and reply.is_definite, (commands, reply)
-                else:
-                    assert reply == wanted, (commands, reply)
-                assert old.ask("get", key) == ("1" if is_refused else value), commands
-                outcomes["old" if is_old else "new", "refused" if is_refused else "executed"] += 1
-        assert outcomes["new", "executed"], outcomes
-        assert outcomes["old", "executed" if has_scripts else "refused"], outcomes
+                assert reply == wanted, (commands, reply)
+                assert old.ask("get", key) == value, commands
         assert sorted(first.ask("keys", "*")) == sorted(KEYS) and first.ask("flushall") == "OK"
         assert old.ask("exists", *KEYS) == 0 and first.ask("script", "flush") == "OK"
-    print(dict(outcomes))
 
 
 if __name__ == "__main__":
     BUILD, COMMIT = os.path.realpath(sys.argv[1]), sys.argv[2]
     OLD = build_release(BUILD, COMMIT)
     with tempfile.TemporaryDirectory(prefix="henge-compat.") as scratch:
-        main(f"{OLD}/build/examples/example_kv", f"{BUILD}/examples/example_kv", scratch,
-             has_scripts=not COMMIT.startswith("0c7c3da"))
+        main(f"{OLD}/build/examples/example_kv", f"{BUILD}/examples/example_kv", scratch)

@@ -4,6 +4,6 @@
 # Exit code 77: the repository has no history of the released version.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-released=$(tests/compat/released "$1" "$2" henge)
+released=$(tests/compat/released "$1" "$2")
 export HENGE_RELEASED_BIN=$released/build/tools
 exec cmake/run-unit-test "$3" "$4"

@@ -157,7 +157,7 @@ static void check_refusal(void) {
     henge_messenger_destroy(other);
 }
 
-/* A released server would close the connection if it were sent a ping. */
+/* Pings keep a connection open while a request is unanswered. */
 static void check_idle_connection(void) {
     const struct henge_message hold = message_of(HOLD, 1);
     struct timespec now;

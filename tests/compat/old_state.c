@@ -32,12 +32,8 @@ static struct member start(const char *name, const char *directory, const struct
     snprintf(config.bind, sizeof(config.bind), "127.0.0.1:0");
     snprintf(config.data_dir, sizeof(config.data_dir), "%s", directory);
     config.insecure = true;
-#ifdef HAS_QUORUM_WRITES
     options.has_quorum_writes = declares;
     config.ring_policy = declares ? HENGE_RING_POLICY_STORAGE : config.ring_policy;
-#else
-    require(!declares, "this build cannot set has_quorum_writes");
-#endif
     if (seed != NULL) {
         const struct henge_address address = henge_node_address(seed->node);
         henge_address_format(&address, config.seeds[config.seeds_count++]);

@@ -3,15 +3,13 @@
 # this version unchanged.
 #
 #   library   exports the same symbols, and public types have the same layout in memory
-#   programs  compiled against the released headers run with this libhenge.so, and their sources
-#             compile against these headers. The programs are examples/embed.c, henge and henged of
-#             the first release, and old_limits.c for the later ones. See also applications.py.
+#   limits    old_limits.c, compiled against the released headers, runs with this libhenge.so.
+#             applications.py does the same for the release's examples.
 #   state     the transfers' state file opens after an upgrade and a downgrade
 #   commands  accept every command and flag of the release
 #   settings  of the servers, and metrics, are all still in the generated reference
 #   config    a file with all settings gives the same values
 #
-# Leaves henge and henged of the first release, linked to this libhenge.so, in BUILD/compat/linked.
 # Exit codes: 0 passed, 77 the repository has no history, 1 something is incompatible.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/../.." && pwd)
@@ -84,44 +82,12 @@ types "$old/include" >"$scratch/types.old"
 grep -qx 'henge_address.port 16' "$scratch/types.old" || fail "the debug information is not understood"
 missing "a public type or value has changed, was" "$scratch/types.old" "$scratch/types.new"
 
-# --- programs ---
-tools() { printf "$old/tools/%s.c " "$@"; }
-common=$(tools control_path henged_log json_tools)
-henge_sources="$common $(tools whole_file cluster_files cluster_process cluster_up cluster_view \
-    control_client henge henge_act henge_bench henge_cluster henge_command henge_diff henge_plan \
-    henge_read henge_ring henge_show henge_sim keygen ring_diff ring_plan table)"
-henged_sources="$common $(tools control_connection control_server control_verbs descriptors \
-    event_feed henged henged_file henged_flags henged_options json_explain json_info json_view \
-    readiness ring_plan worker worker_jobs)"
-
+# --- limits ---
 # compile PROGRAM INCLUDE-DIRECTORY LIBRARY-DIRECTORY SOURCES...
 compile() {
     local program=$1 include=$2 library=$3
     shift 3
-    cc -std=c11 -w -D_GNU_SOURCE -DHENGE_VERSION='"0.1.0"' -I "$include" -I "$old" "$@" \
-        -o "$program" -L "$library" -lhenge -ljansson -lpthread
-}
-
-first_programs() {
-    linked=$build/compat/linked
-    mkdir -p "$linked"
-    for program in embed henge henged; do
-        case $program in
-            embed) sources=$old/examples/embed.c ;;
-            henge) sources=$henge_sources ;;
-            henged) sources=$henged_sources ;;
-        esac
-        # shellcheck disable=SC2086 # a list of words
-        compile "$linked/$program" "$old/include" "$old_build" $sources ||
-            fail "$program cannot be compiled against the released library"
-        # shellcheck disable=SC2086
-        compile "$scratch/$program" "$top/include" "$build" $sources ||
-            fail "$program cannot be compiled against this library"
-    done
-    for program in "$linked" "$scratch"; do
-        "$program/embed" >"$scratch/embed.out" 2>&1 || fail "$program/embed: $(cat "$scratch/embed.out")"
-        "$program/henged" --version >"$scratch/version" || fail "$program/henged does not start"
-    done
+    cc -std=c11 -w -D_GNU_SOURCE -I "$include" "$@" -o "$program" -L "$library" -lhenge
 }
 
 # limits BUFFER-BYTES METADATA-BYTES: what the release's headers promised.
@@ -134,19 +100,14 @@ limits() {
 }
 
 export LD_LIBRARY_PATH=$build
-case $commit in
-    55b2cf1) first_programs ;;
-    fd04e62) limits $((32 * 1024)) 993 ;;
-    e68fd72) limits $((36 * 1024)) 961 ;;
-    *) for kib in 32 36 64; do limits $((kib * 1024)) 993; done ;;
-esac
+for kib in 32 36 64; do limits $((kib * 1024)) 993; done
 unset LD_LIBRARY_PATH
 
 # --- state ---
 # Each release reads what the other has left, with and without has_quorum_writes.
 state() {
     compile "$scratch/state.old" "$old/include" "$old_build" "$top/tests/compat/old_state.c"
-    compile "$scratch/state.new" "$top/include" "$build" -DHAS_QUORUM_WRITES "$top/tests/compat/old_state.c"
+    compile "$scratch/state.new" "$top/include" "$build" "$top/tests/compat/old_state.c"
     mkdir "$scratch/state"
     LD_LIBRARY_PATH=$old_build "$scratch/state.old" write "$scratch/state" &&
         LD_LIBRARY_PATH=$build "$scratch/state.new" declare "$scratch/state" &&
@@ -154,55 +115,32 @@ state() {
         LD_LIBRARY_PATH=$build "$scratch/state.new" read "$scratch/state" &&
         ! compgen -G "$scratch/state/*.store-*.unused"
 }
-case $commit in
-    55b2cf1 | fd04e62) ;; # they saved none
-    *) state || fail "the transfers' state file does not survive" ;;
-esac
+state || fail "the transfers' state file does not survive"
 
 # --- commands ---
 # flags COMMAND...: one per line, out of its --usage.
 flags() { "$@" --usage | grep -oE -- '--[a-z][a-z-]*(\[?=[A-Z]+\]?)?|-[a-zA-Z] [A-Z]+' || true; }
-first_commands() {
-    for verb in "" members info lookup ring "ring plan" events join leave set-meta set-weight evict drain \
-        activate keygen "cluster up" "cluster status" "cluster kill" "cluster stop" \
-        "cluster start" "cluster down"; do
-        # shellcheck disable=SC2086
-        flags "$old_build/tools/henge" $verb >"$scratch/flags.old"
-        # shellcheck disable=SC2086
-        flags "$build/tools/henge" $verb >"$scratch/flags.new"
-        [ -s "$scratch/flags.old" ] || fail "henge $verb --usage is not understood"
-        missing "henge $verb lacks" "$scratch/flags.old" "$scratch/flags.new"
-    done
-}
-# From 0.2.0 on, the commands are listed in a generated manual.
+# documented SOURCE: the commands and flags in its generated manual.
 documented() {
     awk '/^##/ { verb = $2 == "henge" ? $3 " " $4 : "" }
         verb != "" && /^###/ { print verb }
         verb != "" && /^\| `-/ && match($0, /--[a-z-]+/) { print verb, substr($0, RSTART, RLENGTH) }' \
         "$1/docs/reference/commands.md"
 }
-case $commit in
-    55b2cf1 | fd04e62) first_commands ;;
-    *)
-        documented "$old" | grep -x 'topology recover --lost' >/dev/null || fail "the manual is not understood"
-        missing "henge lacks" <(documented "$old") <(documented "$top")
-        ;;
-esac
+documented "$old" | grep -x 'topology recover --lost' >/dev/null || fail "the manual is not understood"
+missing "henge lacks" <(documented "$old") <(documented "$top")
 missing "henged lacks" <(flags "$old_build/tools/henged") <(flags "$build/tools/henged")
 
 # --- settings and metrics ---
 # names PAGE: the first column of a generated reference's tables.
 names() { awk -F '`' '/^\| `/ { print $2 }' "$1"; }
 for page in docs/reference/{servers,metrics}.md; do
-    [ -e "$old/$page" ] || continue
     [ -n "$(names "$old/$page")" ] || fail "$page is not understood"
     missing "$page lacks" <(names "$old/$page") <(names "$top/$page")
 done
 
 # --- config ---
-henge=$build/tools/henge
-[ "$commit" != 55b2cf1 ] || henge=$old_build/tools/henge
-"$henge" keygen >"$scratch/key"
+"$old_build/tools/henge" keygen >"$scratch/key"
 chmod 600 "$scratch/key"
 "$old_build/tools/henged" --print-config --preset wan --name a.b-c --bind 127.0.0.2:7001 \
     --advertise 127.0.0.3:7002 --join one:1,two.example:2 --role storage --region r --zone z \

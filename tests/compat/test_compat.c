@@ -315,23 +315,12 @@ static void site_replace(int at, enum version version) {
     cr_assert_gt(daemon_number_of(observer, site->name, "generation"), before);
 }
 
-/* The first release advertises neither its version nor any features. */
-static bool predates_features(const struct daemon *daemon) {
-    struct paths *info = ask(RELEASED, daemon, "info");
-    const bool predates = !paths_have(info, ".features array");
-    free(info);
-    return predates;
-}
-
-/* The first daemon is of this version, and so many others predate features. */
-static void expect_waiting_for(int older) {
+/* No feature of the cluster waits for the members that run the release. */
+static void expect_all_features(void) {
     use(PRESENT);
     json_t *status = daemon_ask(&upgrade.daemons[0], "status");
-    const json_t *names = json_object_get(json_object_get(status, "features_waiting"), "health");
-    cr_assert_eq(json_integer_value(json_object_get(json_object_get(status, "versions"), "older")),
-                 older);
-    cr_assert_eq(json_array_size(names), (size_t)older);
-    cr_assert_eq(json_array_size(json_object_get(status, "features")) > 0, older == 0);
+    cr_assert_eq(json_object_size(json_object_get(status, "features_waiting")), 0);
+    cr_assert_gt(json_array_size(json_object_get(status, "features")), 0);
     json_decref(status);
 }
 
@@ -358,11 +347,10 @@ static void upgrade_begin(void) {
 Test(compat, a_cluster_is_upgraded_one_by_one_and_back, .timeout = 800) {
     pthread_t client;
     upgrade_begin();
-    const bool is_older = predates_features(&upgrade.daemons[0]);
     cr_assert_eq(pthread_create(&client, NULL, client_run, NULL), 0);
     for (int i = 0; i < upgrade.count; i++) {
         site_replace(i, PRESENT);
-        expect_waiting_for(is_older ? upgrade.count - 1 - i : 0);
+        expect_all_features();
     }
     for (int i = 0; i < upgrade.count; i++) {
         site_replace(i, RELEASED);
@@ -386,9 +374,6 @@ Test(compat, a_released_daemon_follows_the_ring_of_an_ill_member, .timeout = 300
     char directory[128];
     struct daemon daemons[VERSIONS];
     pair_start(daemons, directory);
-    if (predates_features(&daemons[RELEASED])) {
-        run_ok(PRESENT, "-s $D/present.sock status | grep -q 'mixed: .*1 older'");
-    }
     run_ok(PRESENT, "-s $D/present.sock set-health slow");
     wait_number(&daemons[RELEASED], "present", "vnodes", 50);
     run_ok(PRESENT, "-s $D/present.sock set-health failing");
@@ -399,14 +384,7 @@ Test(compat, a_released_daemon_follows_the_ring_of_an_ill_member, .timeout = 300
     pair_end(daemons, directory);
 }
 
-static bool release_predates(const char *version) {
-    char output[256];
-    cr_assert_eq(daemon_run("\"$HENGE_RELEASED_BIN/henged\" --version", output, sizeof(output)), 0);
-    return strverscmp(output + strcspn(output, "0123456789"), version) < 0;
-}
-
-/* The mark is a bit of the payload version, in which a daemon before 0.5.0 counts its updates. */
-Test(compat, a_released_daemon_ignores_the_serving_mark_only_before_0_5, .timeout = 300) {
+Test(compat, both_versions_skip_a_member_that_is_not_serving, .timeout = 300) {
     char directory[128];
     struct daemon daemons[VERSIONS];
     pair_start(daemons, directory);
@@ -421,9 +399,7 @@ Test(compat, a_released_daemon_ignores_the_serving_mark_only_before_0_5, .timeou
     cr_assert_eq(daemon_info(&daemons[PRESENT], "members_not_serving"), 1);
     cr_assert(daemons_wait_agreement(daemons, VERSIONS));
     cr_assert_eq(daemon_info(&daemons[RELEASED], "packets_malformed"), 0);
-    run_ok(PRESENT, release_predates("0.5.0")
-                        ? "-s $D/released.sock lookup key -n 2 | grep -q 'present .* up$'"
-                        : "-s $D/released.sock lookup key -n 2 | grep -q 'present .* skipped'");
+    run_ok(PRESENT, "-s $D/released.sock lookup key -n 2 | grep -q 'present .* skipped'");
     run_ok(PRESENT, "-s $D/present.sock lookup key -n 2 | grep -q 'present .* skipped'");
     pair_end(daemons, directory);
 }

@@ -21,9 +21,9 @@ void library_load(struct library *library, const char *path) {
 }
 
 /* The count is not public. The two fields after it show where this release keeps it: at the offset
- * of the releases up to df456dd, at that of 063dab0, or at this version's. */
+ * of 0.7.0, or at this version's. */
 uint32_t library_absences(const struct library *library, const struct henge_view *view) {
-    static const size_t offsets[] = {364, 452, offsetof(struct henge_view, absences)};
+    static const size_t offsets[] = {508, offsetof(struct henge_view, absences)};
     for (size_t i = 0; i < sizeof(offsets) / sizeof(offsets[0]); i++) {
         uint32_t fields[3];
         memcpy(fields, (const char *)view + offsets[i], sizeof(fields));

@@ -82,7 +82,7 @@ def lost_keys(disks):
             if all(disk[key] != value for disk in disks.values())]
 
 
-def placement_problem(members, allows_extra_copies):
+def placement_problem(members):
     disks = {member: member.stored() for member in members}
     if lost_keys(disks):  # The disks are read one by one, so a key in transit can be missed once.
         lost = lost_keys({member: member.stored() for member in members})
@@ -94,15 +94,15 @@ def placement_problem(members, allows_extra_copies):
         copies = sum(disks[owner][key] == value for owner in owners)
         missing += len(owners) != 3 or copies < copies_written[key]
         extra += any(key not in owned[member] and disks[member][key] != 0 for member in members)
-    if missing or (extra and not allows_extra_copies):
+    if missing or extra:
         return f"{missing} keys are missing on an owner, and {extra} are on other members"
 
 
-def check_disks(members, allows_extra_copies=False):
+def check_disks(members):
     wait_for_ring(members)
-    until(lambda: placement_problem(members, allows_extra_copies), interval_s=0.2)
+    until(lambda: placement_problem(members), interval_s=0.2)
     wait_for_deletes()
-    until(lambda: placement_problem(members, allows_extra_copies), interval_s=0.2)
+    until(lambda: placement_problem(members), interval_s=0.2)
 
 
 def check_kv(members):
@@ -179,27 +179,20 @@ def run_upgrade(program, released_program):
         "the weight that the release saved in data_dir is lost"
 
     # One member of each version joins, then one of each drains, with writes during each change.
-    kept = {key for key, value in enumerate(members[0].stored()) if value}
     joining[0].program = program
     for value, member in enumerate(joining, 2):
         member.start(members)
         write(members[0], range(100 * value, 100 * value + 400), value, copies=2)
         members.append(member)
         wait_for_ring(members)
-    wait_for_deletes()
-    disk = members[0].stored()
-    assert kept - members[0].owned(), "the joins have moved no keys"
-    assert all(disk[key] for key in kept), \
-        "an upgraded member has deleted keys while it has older peers"
     for value, member in enumerate(members[1:3], 4):
         member.start_drain()
         write(members[0], range(100 * value, 100 * value + 400), value, copies=2)
         member.await_exit()
         members.remove(member)
         wait_for_ring(members)
-    check_disks(members, allows_extra_copies=True)
+    check_disks(members)
 
-    # Deletes resume when the last member is upgraded.
     for member in members:
         if member.program != program:
             upgrade(member, program, members)

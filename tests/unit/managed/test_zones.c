@@ -73,7 +73,6 @@ Test(zones, an_existing_ring_is_reported_and_converted) {
     fleet_settle(fleet, FLEET_MEMBERS);
     expect_even(fleet);
 
-    /* tests/compat/zones.py has a rebalance with work to do. */
     (void)fleet_take_counts(fleet);
     cr_assert(fleet_change(fleet, 0, HENGE_CHANGE_REBALANCE, NULL, NULL) == HENGE_OK);
     fleet_settle(fleet, FLEET_MEMBERS);
