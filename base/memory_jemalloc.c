@@ -92,10 +92,6 @@ enum henge_status henge_jemalloc_create_sized(struct henge_allocator *allocator_
     return HENGE_OK;
 }
 
-enum henge_status(henge_jemalloc_create)(struct henge_allocator *allocator_out) {
-    return henge_jemalloc_create_sized(allocator_out, ALLOCATOR_FIRST_BYTES);
-}
-
 void henge_jemalloc_destroy(struct henge_allocator *allocator) {
     char name[CONTROL_NAME_BYTES];
     snprintf(name, sizeof(name), "arena.%u.destroy", arena_of(allocator->context));

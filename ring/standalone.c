@@ -37,12 +37,6 @@ void henge_ring_member_of_sized(const struct henge_member *member, size_t size_b
     caller_struct_write(member_out, MEMBER_FIRST_BYTES, &known, sizeof(known));
 }
 
-/* The function behind the macro, for applications that were built against the first release. */
-void(henge_ring_member_of)(const struct henge_member *member,
-                           struct henge_ring_member *member_out) {
-    henge_ring_member_of_sized(member, MEMBER_FIRST_BYTES, member_out);
-}
-
 struct henge_ring_member ring_caller_member(const struct henge_ring_member *members, size_t index) {
     struct henge_ring_member member = {0};
     const size_t stride = members->size_bytes;

@@ -20,20 +20,6 @@ void metrics_escaped_print(FILE *out, const char *text, bool is_quoted) {
     }
 }
 
-/* Removes a metric's header and samples from the text. */
-static void metric_cut(char *text, const char *name) {
-    static const char head[] = "# HELP ";
-    char *at = strstr(text, name);
-    while (at != NULL && at > text && at[-1] != '\n') {
-        at--;
-    }
-    if (at != NULL) {
-        const char *next = strstr(at + 1, head);
-        next = next != NULL ? next : at + strlen(at);
-        memmove(at, next, strlen(next) + 1);
-    }
-}
-
 /* Member names contain no character that needs escaping in a label. */
 static enum henge_status write_down_members(struct henge_node *node, char text_out[DOWN_BYTES]) {
     size_t capacity, count;
@@ -82,8 +68,6 @@ enum henge_status metrics_text(struct henge_node *node, char **text_out) {
         free(text);
         return status;
     }
-    /* Prometheus expects seconds. The library keeps this name for the applications that read it. */
-    metric_cut(text, "henge_oldest_section_ms");
     *text_out = text;
     return HENGE_OK;
 }

@@ -18,47 +18,6 @@ const char *henge_severity_text(enum henge_severity severity) {
                                                 : "unknown";
 }
 
-/* Applications were promised that henge_condition_at fits an array of this size. Never extend
- * it. */
-static const enum condition_id original_conditions[HENGE_CONDITIONS_MAX] = {
-    CONDITION_NAME_CONFLICT,
-    CONDITION_EVICTED,
-    CONDITION_LEFT,
-    CONDITION_ADDRESS_LOST,
-    CONDITION_ADDRESS_UNREACHABLE,
-    CONDITION_UDP_BLOCKED,
-    CONDITION_JOIN_INCOMPLETE,
-    CONDITION_NOT_JOINED,
-    CONDITION_FOREIGN_TOPOLOGY,
-    CONDITION_EPOCH_NOT_SYNCED,
-    CONDITION_NO_MAJORITY,
-    CONDITION_ISOLATED,
-    CONDITION_MEMBER_TABLE_FULL,
-    CONDITION_RING_TOO_LARGE,
-    CONDITION_ZONE_DOWN,
-    CONDITION_TOPOLOGY_CONFLICT,
-    CONDITION_STORE_UNUSABLE,
-    CONDITION_KEYS_UNAVAILABLE,
-    CONDITION_RINGS_DIFFER,
-    CONDITION_STORE_UNREACHABLE,
-    CONDITION_SETTINGS_DIFFER,
-    CONDITION_NAME_CONTESTED,
-    CONDITION_NODE_SLOW,
-    CONDITION_MEMBERS_SUSPECT,
-    CONDITION_MEMBERS_DOWN,
-    CONDITION_ZONE_MISMATCH,
-    CONDITION_CHANGE_STALLED,
-    CONDITION_MEMBERS_FAILING,
-    CONDITION_MEMBERS_DEGRADED,
-    CONDITION_MEMBERS_SLOW,
-    CONDITION_VIEWS_DIFFER,
-    CONDITION_RING_UNBALANCED};
-
-enum henge_status henge_condition_at(size_t index, struct henge_condition_state *condition_out) {
-    return henge_condition_catalog_at(
-        index < HENGE_CONDITIONS_MAX ? original_conditions[index] : CONDITION_COUNT, condition_out);
-}
-
 enum henge_status henge_condition_catalog_at(size_t index,
                                              struct henge_condition_state *condition_out) {
     if (!caller_struct_has_size(condition_out, CONDITION_FIRST_BYTES)) {

@@ -24,8 +24,7 @@ void henge_config_init_sized(struct henge_config *config, size_t size_bytes,
     caller_struct_write(config, CONFIG_FIRST_BYTES, &defaults, sizeof(defaults));
 }
 
-/* The function behind the macro. Applications built with the first release call it, so it assumes
- * that release's struct size. */
+/* The function behind the macro, which is not told the size of the caller's struct. */
 void(henge_config_init)(struct henge_config *config, enum henge_preset preset) {
     henge_config_init_sized(config, CONFIG_FIRST_BYTES, preset);
 }
@@ -34,14 +33,6 @@ void config_copy(struct henge_config *own, const struct henge_config *caller) {
     config_defaults(own, caller->preset);
     caller_struct_read(own, sizeof(*own), CONFIG_FIRST_BYTES, caller);
     own->size_bytes = caller->size_bytes < sizeof(*own) ? caller->size_bytes : sizeof(*own);
-    /* An application that predates this setting may pause for long, and could not raise it. */
-    if (own->size_bytes <= offsetof(struct henge_config, topology_stall_ms)) {
-        own->topology_stall_ms = 0;
-    }
-    /* One that predates this one may rely on a joiner owning nothing until its change ends. */
-    if (own->size_bytes <= offsetof(struct henge_config, topology_steps)) {
-        own->topology_steps = 0;
-    }
     config_apply_policy(own); /* the application may have assigned the field itself */
 }
 
@@ -50,6 +41,13 @@ bool config_read(struct henge_config *own, const struct henge_config *caller,
     if (caller == NULL || !caller_struct_has_size(caller, CONFIG_FIRST_BYTES)) {
         report_add(report,
                    "size_bytes: the config is not initialized; call henge_config_init first");
+        return false;
+    }
+    /* Such a struct can select a managed topology, but not control how it moves data. */
+    if (caller->size_bytes > CONFIG_FIRST_BYTES &&
+        caller->size_bytes <= offsetof(struct henge_config, topology_steps)) {
+        report_add(report, "size_bytes: the application was built against a libhenge that is too "
+                           "old; rebuild it with the headers of this one");
         return false;
     }
     if (!caller_struct_is_known(caller, CONFIG_FIRST_BYTES, sizeof(*own))) {

@@ -46,7 +46,7 @@
       "1 if this node is partitioned from the cluster.") \
     X(FLAG, has_name_conflict, (uint32_t)counter_get(&gossip->has_name_conflict), \
       "1 if this node lost its name to another process.") \
-    X(GAUGE, oldest_section_ms, oldest_section_ms(node, to), OLDEST_SECTION_HELP) \
+    X(JSON_GAUGE, oldest_section_ms, oldest_section_ms(node, to), OLDEST_SECTION_HELP) \
     X(COUNTER, packets_received, counter_get(&io->packets_received), \
       "Datagrams and stream frames received.") \
     X(COUNTER, packets_sent, counter_get(&io->packets_sent), "Datagrams sent.") \

@@ -47,7 +47,7 @@
 /* clang-format off */
 static const struct metric_row rows[] = {
     REQUIRED_METRICS(REQUIRED)
-    /* Prometheus expects base units. The name in milliseconds was released first. */
+    /* Prometheus expects base units, while the field and its JSON key are in milliseconds. */
     {GAUGE_NO_JSON(oldest_section_seconds), FIELD(oldest_section_ms, OLDEST_SECTION_HELP),
      .group = METRICS_REQUIRED, .format = METRIC_MS_AS_SECONDS},
     OPTIONAL_METRICS(OPTIONAL)

@@ -69,23 +69,6 @@ static void condition_add(struct text *text, const struct henge_node *node,
              is_active);
 }
 
-static void original_conditions_add(struct text *text, const struct henge_node *node) {
-    struct henge_condition_state condition = {.size_bytes = sizeof(condition)};
-    for (size_t index = 0; henge_condition_at(index, &condition) == HENGE_OK; index++) {
-        condition_add(text, node, &condition, henge_condition_is_active(node, condition.name));
-    }
-}
-
-static bool is_original_condition(const char *name) {
-    struct henge_condition_state condition = {.size_bytes = sizeof(condition)};
-    for (size_t index = 0; henge_condition_at(index, &condition) == HENGE_OK; index++) {
-        if (strcmp(condition.name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Enumerates the library's conditions, and then the application's. */
 static bool condition_at(const struct henge_node *node, size_t index,
                          struct henge_condition_state *condition_out) {
@@ -94,59 +77,26 @@ static bool condition_at(const struct henge_node *node, size_t index,
                                                                  condition_out)) == HENGE_OK;
 }
 
-/* Conditions that were added after release 0.6 must not displace anything from a buffer that held
- * all of that release's metrics. */
-static bool is_after_0_6(size_t index) {
-    return index == CONDITION_DATA_INCOMPLETE || index == CONDITION_DRAINED ||
-           index == CONDITION_PLACEMENT_KEPT || index == CONDITION_DISK_REFUSED ||
-           index == CONDITION_HOLDERS_MISSING || index == CONDITION_DECLARED_DEAD ||
-           index == CONDITION_PACKET_LOSS;
-}
-
-enum selection { SELECT_ACTIVE, SELECT_ACTIVE_AND_0_6, SELECT_REST };
-
-/* The documented buffer sizes account only for the original conditions, so the others take what
- * space is left at the end. They are inserted at `offset`, since a family's samples must be
- * adjacent. Returns false if any did not fit. */
-static bool newer_conditions_insert(struct text *text, size_t offset, const struct henge_node *node,
-                                    enum selection selection, bool is_listed[CONDITION_COUNT]) {
+/* Appends as many conditions as fit, the active ones first. */
+static void conditions_add(struct text *text, const struct henge_node *node) {
+    bool is_active[CONDITION_COUNT + HENGE_APPLICATION_CONDITIONS_MAX];
     struct henge_condition_state condition = {.size_bytes = sizeof(condition)};
-    for (size_t index = 0; condition_at(node, index, &condition); index++) {
-        const bool is_active = henge_condition_is_active(node, condition.name);
-        const bool is_selected =
-            selection == SELECT_REST
-                ? is_after_0_6(index) && !is_listed[index]
-                : is_active || (selection == SELECT_ACTIVE_AND_0_6 && !is_after_0_6(index));
-        if (is_original_condition(condition.name) || !is_selected) {
-            continue;
-        }
-        if (index < CONDITION_COUNT) {
-            is_listed[index] = true;
-        }
-        char line[256] = "";
-        struct text sample = {.start = line, .capacity = sizeof(line)};
-        condition_add(&sample, node, &condition, is_active);
-        if (sample.used >= text->capacity - text->used) {
-            return false;
-        }
-        memmove(text->start + offset + sample.used, text->start + offset, text->used - offset);
-        memcpy(text->start + offset, line, sample.used);
-        offset += sample.used;
-        text->used += sample.used;
+    size_t count = 0;
+    if (text->is_full) {
+        return;
     }
-    return true;
-}
-
-/* If the buffer is too small for all of them, the active ones matter. */
-static void newer_conditions_add(struct text *text, size_t offset, const struct henge_node *node,
-                                 bool is_listed[CONDITION_COUNT]) {
-    const size_t used = text->used;
-    if (!newer_conditions_insert(text, offset, node, SELECT_ACTIVE_AND_0_6, is_listed)) {
-        memmove(text->start + offset, text->start + offset + (text->used - used), used - offset);
-        text->used = used;
-        memset(is_listed, 0, CONDITION_COUNT * sizeof(*is_listed));
-        (void)newer_conditions_insert(text, offset, node, SELECT_ACTIVE, is_listed);
+    for (; condition_at(node, count, &condition); count++) {
+        is_active[count] = henge_condition_is_active(node, condition.name);
+        if (is_active[count]) {
+            condition_add(text, node, &condition, true);
+        }
     }
+    for (size_t index = 0; index < count; index++) {
+        if (!is_active[index] && condition_at(node, index, &condition)) {
+            condition_add(text, node, &condition, false);
+        }
+    }
+    text->is_full = false;
 }
 
 static const char *type_text(enum henge_metric_type type) {
@@ -190,7 +140,7 @@ static bool group_add(struct text *text, enum metric_group group, const struct h
                      type_text(metric->type));
         }
         if (row->format == METRIC_PER_CONDITION) {
-            original_conditions_add(text, node);
+            conditions_add(text, node);
         } else {
             samples_add(text, row, stats, henge_node_name(node));
         }
@@ -212,20 +162,15 @@ enum henge_status henge_stats_prometheus(const struct henge_node *node, char *te
     if (!group_add(&text, METRICS_REQUIRED, &stats, node)) {
         return HENGE_FULL;
     }
-    /* Applications written for earlier versions may pass a buffer that holds no more. */
-    if (group_add(&text, METRICS_OPTIONAL, &stats, node) &&
-        group_add(&text, METRICS_CONDITIONS, &stats, node)) {
-        const size_t conditions_end = text.used;
+    if (group_add(&text, METRICS_OPTIONAL, &stats, node)) {
         (void)group_add(&text, METRICS_TOPOLOGY, &stats, node);
-        bool is_listed[CONDITION_COUNT] = {false};
-        newer_conditions_add(&text, conditions_end, node, is_listed);
+        (void)group_add(&text, METRICS_CONDITIONS, &stats, node);
         if (stats.replica_shards != 0) {
             (void)group_add(&text, METRICS_REPLICA, &stats, node);
         }
         if (stats.transfers_members != 0) {
             (void)group_add(&text, METRICS_TRANSFERS, &stats, node);
         }
-        (void)newer_conditions_insert(&text, conditions_end, node, SELECT_REST, is_listed);
     }
     text_out[text.used] = '\0';
     *bytes_out = text.used;

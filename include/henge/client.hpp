@@ -90,7 +90,7 @@ inline henge_operation operation_of(const operation &given) {
     return raw;
 }
 
-/* A primary of an earlier release rejects even empty terms, so they are sent only if needed. */
+/* Terms make a request longer, so they are sent only if needed. */
 inline std::optional<henge_terms> terms_of(const operation &given, henge_key_info *info_out) {
     if (!given.if_version && given.ttl_ms == 0 && given.expires_ms == 0 && !given.wants_info) {
         return std::nullopt;

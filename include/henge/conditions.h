@@ -67,11 +67,6 @@ henge_conditions_get(struct henge_node *node, struct henge_condition_state *cond
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_condition_catalog_at(size_t index, struct henge_condition_state *condition_out);
 
-/* The same, but only for the original HENGE_CONDITIONS_MAX conditions, so that they always fit an
- * array of that size. New code should call henge_condition_catalog_at. [wait-free] */
-HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
-henge_condition_at(size_t index, struct henge_condition_state *condition_out);
-
 /* Returns whether the named condition is active; false for an unknown name. [wait-free] */
 HENGE_PUBLIC bool henge_condition_is_active(const struct henge_node *node, const char *name);
 

@@ -294,8 +294,7 @@ struct henge_config {
     uint32_t topology_reserved; /* 0 */
     /* topology.stall_ms: 0..600000 (3000). How long the application or its disk may make no
      * progress before the member reports a fault (henge/watchdog.h); at least 2000 applies. 0 turns
-     * the detection of gray failures off, as it is for applications that were built without this
-     * field. */
+     * the detection of gray failures off. */
     uint32_t topology_stall_ms;
     /* topology.lease_ms: 0..1000 (0). The duration of the read leases that this member's replica
      * (henge/replica.h) requests and grants. 0 turns them off. */
@@ -303,8 +302,8 @@ struct henge_config {
     /* topology.placement: ring | partitions (ring). It applies at initialization. */
     enum henge_placement topology_placement;
     uint32_t topology_placement_reserved; /* 0 */
-    /* topology.steps: yes | no (yes). Partitions move in small steps if all live members allow it.
-     * It is off for applications that were built without this field. */
+    /* topology.steps: yes | no (yes). Partitions move in small steps, provided that all live
+     * members allow it. */
     uint32_t topology_steps;
     /* topology.reuse_names: yes | no (no). On a coordinator: a member that an operator has removed
      * joins again if it starts with an empty data_dir. */
@@ -352,9 +351,9 @@ struct henge_config {
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]
  *
  * The macro passes the size of the caller's struct to henge_config_init_sized, so the
- * application works with both older and newer libraries. The function without a size initializes
- * the struct as laid out in the first release. It exists for applications built against that
- * release and for language bindings, which cannot use the macro. */
+ * application works with both older and newer libraries. A language binding, which cannot use the
+ * macro, calls henge_config_init_sized itself. The function without a size is deprecated: it covers
+ * only the fields up to publish_window_max_ms, so the later settings cannot be changed. */
 HENGE_PUBLIC void henge_config_init(struct henge_config *config, enum henge_preset preset);
 HENGE_PUBLIC void henge_config_init_sized(struct henge_config *config, size_t size_bytes,
                                           enum henge_preset preset);

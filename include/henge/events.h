@@ -46,7 +46,7 @@ enum henge_event_type {
     HENGE_MEMBER_RECOVERED, /* SUSPECT -> ALIVE; a DEAD member that returns raises JOINED */
     HENGE_MEMBER_LEFT,
     HENGE_MEMBER_FAILED,
-    HENGE_RING_CHANGED,       /* the view has a new ring */
+    HENGE_RING_CHANGED,       /* the view has a new ring; its text is "topology-changed" */
     HENGE_MEMBER_EVICTED,     /* an operator removed this generation of the member */
     HENGE_PARTITIONED,        /* this node is isolated or has no majority, or has recovered */
     HENGE_NAME_CONFLICT,      /* two live processes share a name; see henge/node.h */
@@ -57,9 +57,7 @@ enum henge_event_type {
     HENGE_CONDITIONS_CHANGED, /* a condition was raised or cleared: henge/conditions.h */
     HENGE_MEMBER_REMOVED, /* a member that had FAILED is no longer down; cause: EVICTED or LEFT */
     HENGE_EPOCH_CHANGED,  /* the view has a later epoch of a managed topology: henge/primary.h */
-    HENGE_EVENT_TYPE_COUNT,
-    /* An alias. The event does not need a managed topology; its text is "topology-changed". */
-    HENGE_TOPOLOGY_CHANGED = HENGE_RING_CHANGED
+    HENGE_EVENT_TYPE_COUNT
 };
 
 /* The cause of an event. Each comment starts with the event types to which it applies. */
@@ -115,7 +113,7 @@ struct henge_event {
     /* Slot of the member that first suspected this one, or on which the eviction was requested.
      * HENGE_NO_SLOT if there is none or it is unknown. */
     uint32_t by;
-    uint64_t ring_version_old; /* TOPOLOGY_CHANGED; for EPOCH_CHANGED, these two are epochs */
+    uint64_t ring_version_old; /* RING_CHANGED; for EPOCH_CHANGED, these two are epochs */
     uint64_t ring_version_new;
     uint64_t ring_fingerprint;
     uint64_t lost; /* RESYNC: number of events dropped */

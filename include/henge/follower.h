@@ -69,8 +69,7 @@ henge_follower_refresh(struct henge_follower *follower, unsigned interval_ms, ch
  *
  * HENGE_OK from a refresh only means that the publisher is running. If it is partitioned from its
  * cluster, for example, it keeps publishing a ring that no other member has. So this also requires
- * that the publisher has no condition that makes routes wrong or outdated. Publishers of 0.5.0 do
- * not report their conditions, and count as healthy while they run.
+ * that the publisher has no condition that makes routes wrong or outdated.
  *
  * reason_out, which may be NULL, explains a result of false. [non-blocking] */
 HENGE_PUBLIC bool henge_follower_is_healthy(const struct henge_follower *follower, char *reason_out,

@@ -49,9 +49,9 @@
  * sockets and locks, which a pthread_atfork handler closes in a child. Creating a runtime also
  * registers the process for membarrier(2) and initializes libsodium.
  *
- * ABI compatibility. An application runs with any older or newer libhenge that has the SONAME it
- * was linked against, provided that the library has the functions it calls. Caller-allocated
- * structs are of two kinds:
+ * ABI compatibility. README.md, under "Compatibility", says which releases work together. Among
+ * those, an application runs with any older or newer libhenge that has the functions it calls.
+ * Caller-allocated structs are of two kinds:
  *
  * - A struct whose first field is size_bytes is extensible: later versions may append fields. Set
  *   size_bytes to the size of the struct and zero the unused fields. `= {.size_bytes = sizeof(x)}`

@@ -72,7 +72,7 @@ static inline uint32_t henge_inline_owner_hash(const struct henge_ring *ring, ui
     return henge_ring_owner_hash(ring, hash);
 }
 
-/* Higher than any view number, which is what older versions stored at this offset. */
+/* Identifies the layout of a reader. It is higher than any view number. */
 #define HENGE_INLINE_READER_LAYOUT UINT64_C(0x68656e6765000002)
 
 /* What a reader publishes about its section. */

@@ -28,13 +28,11 @@ extern "C" {
 
 /* Creates an arena and initializes `allocator_out`. Returns HENGE_SYSTEM if jemalloc cannot create
  * or configure the arena. [may block] */
-HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
-henge_jemalloc_create(struct henge_allocator *allocator_out);
-/* The macro passes the size of the caller's struct, so that all of its fields are set. */
-HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
-henge_jemalloc_create_sized(struct henge_allocator *allocator_out, size_t size_bytes);
 #define henge_jemalloc_create(allocator_out)                                                       \
     henge_jemalloc_create_sized((allocator_out), sizeof(struct henge_allocator))
+/* Called by the macro above, which passes the size of the caller's struct. */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_jemalloc_create_sized(struct henge_allocator *allocator_out, size_t size_bytes);
 
 /* Destroys the arena and frees all memory in it. Destroy the runtime first. [may block] */
 HENGE_PUBLIC void henge_jemalloc_destroy(struct henge_allocator *allocator);

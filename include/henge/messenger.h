@@ -270,7 +270,6 @@ enum henge_message_event_type {
     /* The following require a nonzero broadcasts_max. */
     HENGE_BROADCAST_RECEIVED, /* the member in `slot` called henge_broadcast */
     HENGE_BROADCASTS_MISSED,  /* the receive queue overflowed, and `missed` were dropped */
-    HENGE_MESSAGE_ROOM = HENGE_MESSAGE_WRITABLE /* an alias */
 };
 
 struct henge_message_event {

@@ -124,7 +124,7 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_view_route(const struct he
 /* Like henge_view_ring and henge_view_route, but for a ring that contains only the members with one
  * role. These rings exist for the roles listed in `ring.roles`; for any other role, the functions
  * return NULL and HENGE_NOT_FOUND respectively. Each role's ring is versioned separately, and
- * TOPOLOGY_CHANGED events cover only the ring of all members. [wait-free] */
+ * RING_CHANGED events cover only the ring of all members. [wait-free] */
 HENGE_PUBLIC const struct henge_ring *henge_view_ring_of_role(const struct henge_view *view,
                                                               const char *role,
                                                               enum henge_ring_which which);

@@ -394,7 +394,7 @@ struct henge_terms {
      *
      * The first key with an expiry time waits for an epoch that enables expiry for good. That needs
      * henge_storage.allows_expiry on all members; until then, it fails with HENGE_UNSUPPORTED.
-     * Afterwards, a member that lacks it or runs an older release cannot serve. */
+     * Afterwards, a member that lacks it cannot serve. */
     uint64_t ttl_ms, expires_ms;
     /* Receives the key's state after the operation, just before `done` is called. It is all zeros
      * if the operation has failed with another status than HENGE_STALE. */

@@ -134,8 +134,7 @@ HENGE_PUBLIC size_t henge_ring_walk(const struct henge_ring *ring, uint64_t hash
  * The owners are those of henge_ring_walk, so `count` may exceed HENGE_ROUTE_OWNERS_MAX. The bound
  * holds for a hot key only if it has enough of them, so pass SIZE_MAX if any member can serve any
  * key. The walk stops at the first owner that qualifies, and visits them all if none does. With
- * such a count, it may use 17 KiB of stack, and libraries before 0.7.0 return HENGE_NO_SLOT.
- * [wait-free] */
+ * such a count, it may use 17 KiB of stack. [wait-free] */
 HENGE_PUBLIC uint32_t henge_ring_pick(const struct henge_ring *ring, uint64_t hash, size_t count,
                                       const uint32_t *load_by_slot, uint32_t load_max);
 
@@ -241,13 +240,11 @@ struct henge_ring_member {
  * a planned change would move. The strings belong to the view, so call this inside a section. A
  * view's ring is built from the ALIVE and SUSPECT members, plus any other member for which
  * henge_ring_name returns a name in that ring. [wait-free] */
-HENGE_PUBLIC void henge_ring_member_of(const struct henge_member *member,
-                                       struct henge_ring_member *member_out);
-/* Called by the macro below, which passes the size of the caller's struct. */
-HENGE_PUBLIC void henge_ring_member_of_sized(const struct henge_member *member, size_t size_bytes,
-                                             struct henge_ring_member *member_out);
 #define henge_ring_member_of(member, member_out)                                                   \
     henge_ring_member_of_sized((member), sizeof(struct henge_ring_member), (member_out))
+/* Called by the macro above, which passes the size of the caller's struct. */
+HENGE_PUBLIC void henge_ring_member_of_sized(const struct henge_member *member, size_t size_bytes,
+                                             struct henge_ring_member *member_out);
 
 struct henge_ring_parameters {
     size_t size_bytes;

@@ -48,7 +48,7 @@ HENGE_PUBLIC bool henge_view_is_unreachable(const struct henge_view *view, uint3
  * its publisher's zone. The flag has no effect if there is no such owner, or this node has no zone.
  *
  * Callers in different zones choose different owners, so use it only for requests that any owner
- * can serve. Libraries before 0.6.0 reject it with HENGE_INVALID.
+ * can serve.
  *
  * The first such lookup of three replicas sets a flag in the view. The node or follower then keeps
  * a table for its zone, which makes later ones faster (docs/ring.md). */

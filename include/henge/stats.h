@@ -198,12 +198,10 @@ HENGE_PUBLIC uint64_t henge_metric_value(const struct henge_metric *metric,
  * and sets *bytes_out to its length without the NUL. Metric names start with henge_, and counter
  * names end in _total. Values that cannot be meaningfully summed or averaged are omitted.
  *
- * A 36 KiB buffer is always sufficient, and 32 KiB always holds all but henge_topology_*. With a
- * smaller one, the conditions, histograms and newer counters are omitted if they do not fit.
- * Conditions that henge_condition_at does not list use the space that is left; if that is not
- * enough for all of them, the inactive ones are omitted. 64 KiB holds everything, including the
- * henge_replica_* of a node that has a replica. Returns HENGE_FULL if even the remaining metrics,
- * which need at most 16 KiB, do not fit. [non-blocking] */
+ * A 64 KiB buffer holds everything. A smaller one omits what does not fit, starting with
+ * henge_transfers_*, henge_replica_* and the inactive conditions; 36 KiB holds all the rest.
+ * Returns HENGE_FULL if not even the basic metrics, which need at most 16 KiB, fit.
+ * [non-blocking] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_stats_prometheus(const struct henge_node *node, char *text_out, size_t text_bytes,
                        size_t *bytes_out);

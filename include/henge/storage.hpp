@@ -16,12 +16,8 @@
 #include <henge/storage_check.h>
 #include <henge/update.hpp>
 
-/* Applications may rely on the standard headers that earlier releases included here. */
 #include <atomic>
 #include <cstdio>
-#include <cstdlib>
-#include <filesystem>
-#include <future>
 #include <type_traits>
 #include <utility>
 #include <vector>

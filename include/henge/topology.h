@@ -173,9 +173,6 @@ enum henge_topology_event_type {
     HENGE_TOPOLOGY_PRIMARY_GAINED,
     HENGE_TOPOLOGY_PRIMARY_LOST,
     HENGE_TOPOLOGY_CHANGE_ENDED, /* the result of henge_topology_change */
-    /* Aliases. Neither concerns the topology as a whole, or a loss of data. */
-    HENGE_TOPOLOGY_GAINED = HENGE_TOPOLOGY_PRIMARY_GAINED,
-    HENGE_TOPOLOGY_LOST = HENGE_TOPOLOGY_PRIMARY_LOST
 };
 
 struct henge_topology_event {
@@ -314,11 +311,10 @@ enum henge_store_health {
     HENGE_STORE_UNKNOWN = 0, /* no coordinator is reachable, or none has tried yet */
     HENGE_STORE_OK,
     HENGE_STORE_UNREACHABLE,
-    HENGE_STORE_DENIED,  /* the credentials were rejected */
-    HENGE_STORE_CORRUPT, /* the record is damaged, oversized or in a newer format */
-    HENGE_STORE_FOREIGN, /* the record belongs to another cluster */
-    HENGE_STORE_BEHIND,  /* wiped, restored or forked: see HENGE_CHANGE_RECOVER */
-    /* Members of 0.2.0 report the following as HENGE_STORE_UNREACHABLE. */
+    HENGE_STORE_DENIED,       /* the credentials were rejected */
+    HENGE_STORE_CORRUPT,      /* the record is damaged, oversized or in a newer format */
+    HENGE_STORE_FOREIGN,      /* the record belongs to another cluster */
+    HENGE_STORE_BEHIND,       /* wiped, restored or forked: see HENGE_CHANGE_RECOVER */
     HENGE_STORE_FULL,         /* a quota or a size limit prevents writes */
     HENGE_STORE_MISSING,      /* its ConfigMap does not exist and cannot be created */
     HENGE_STORE_UNSUPPORTED,  /* the server lacks the API, such as etcd's JSON gateway */

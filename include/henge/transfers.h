@@ -93,7 +93,7 @@ struct henge_transfers_options {
      * member gossips a new value of that pair after every ring change; without it, only the members
      * whose ranges have changed send an update. Set this unless your own code reads the pair. */
     bool omits_arrived;
-    uint8_t padding[6]; /* ignored: tail padding in earlier releases */
+    uint8_t padding[6]; /* ignored */
     /* Every acknowledged write is durable on a majority of the key's owners, in the current and in
      * the next ring, and members serve only while henge_transfers_sees_majority. It takes effect
      * once all members have set it, and needs ring.policy = storage and a data_dir:

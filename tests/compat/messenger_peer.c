@@ -219,7 +219,7 @@ int main(int argc, char **argv) {
     fflush(stdout);
     for (;; henge_messenger_wait(messenger, 1000)) {
         while (henge_messenger_next(messenger, &event) == HENGE_OK) {
-            if (event.type != HENGE_MESSAGE_ROOM) {
+            if (event.type != HENGE_MESSAGE_WRITABLE) {
                 serve(&event);
             }
         }

@@ -229,7 +229,7 @@ Test(checkers, an_event_that_never_comes_is_i7) {
 Test(checkers, ring_versions_rise_one_by_one) {
     struct tried tried = try_checker(&checker_events);
     struct henge_event event = {
-        .type = HENGE_TOPOLOGY_CHANGED, .number = 1, .ring_version_old = 1, .ring_version_new = 2};
+        .type = HENGE_RING_CHANGED, .number = 1, .ring_version_old = 1, .ring_version_new = 2};
     tried.checker->on_event(&watch, tried.state, 1, SIM_NOBODY, &event);
     cr_assert_eq(found(), 0);
     event.number = 2;

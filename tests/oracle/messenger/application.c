@@ -137,7 +137,7 @@ static void handle(struct member *member, const struct henge_message_event *even
     oracle.trace = henge_ring_hash(step, sizeof(step));
     if (event->type == HENGE_REQUEST_ENDED) {
         ledger_check_completion(member, event);
-    } else if (event->type == HENGE_MESSAGE_ROOM) {
+    } else if (event->type == HENGE_MESSAGE_WRITABLE) {
         const int target = member_in_slot(member, event->slot);
         member->awaits_room &= target != NO_MEMBER ? ~(1u << target) : ~0u;
     } else if (event->type == HENGE_BROADCASTS_MISSED) {

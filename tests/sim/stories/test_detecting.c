@@ -145,7 +145,7 @@ Test(detecting, one_bad_link_changes_no_view) {
     sim_act(stage.sim, &cut);
     stage_run(&stage, 300 * STAGE_SECOND);
     cr_assert_eq(stage.tally.changes[HENGE_SUSPECT], 0);
-    cr_assert_eq(stage.tally.events[HENGE_TOPOLOGY_CHANGED], 0);
+    cr_assert_eq(stage.tally.events[HENGE_RING_CHANGED], 0);
     cr_assert_eq(stage_end(&stage), 0);
 }
 

@@ -52,7 +52,7 @@ Test(publishing, suspicion_and_refutation_leave_the_ring_as_it_is) {
     cr_assert(stage_run_until(&stage, 6 * STAGE_SECOND, is_suspected));
     stage_heal(&stage);
     stage_run(&stage, 10 * STAGE_SECOND);
-    cr_assert_eq(stage.tally.events[HENGE_TOPOLOGY_CHANGED], 0);
+    cr_assert_eq(stage.tally.events[HENGE_RING_CHANGED], 0);
     cr_assert_eq(stage_end(&stage), 0);
 }
 
@@ -60,7 +60,7 @@ Test(publishing, a_lone_change_is_published_at_once) {
     form(24, 1);
     stage_act(&stage, SIM_LEAVE, 3, 1, 0, 0);
     stage_run(&stage, 100 * STAGE_MS);
-    cr_assert_geq(stage.tally.events[HENGE_TOPOLOGY_CHANGED], 23);
+    cr_assert_geq(stage.tally.events[HENGE_RING_CHANGED], 23);
     cr_assert_eq(stage_end(&stage), 0);
 }
 

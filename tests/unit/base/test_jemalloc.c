@@ -62,12 +62,13 @@ Test(jemalloc, discards_idle_pages) {
     henge_jemalloc_destroy(&allocator);
 }
 
-Test(jemalloc, stays_within_the_struct_of_an_older_application) {
+Test(jemalloc, stays_within_a_smaller_struct) {
     struct henge_allocator allocator;
     memset(&allocator, 0xff, sizeof(allocator));
     const struct henge_allocator before = allocator;
-    cr_assert_eq((henge_jemalloc_create)(&allocator), HENGE_OK);
-    cr_assert_eq(allocator.size_bytes, offsetof(struct henge_allocator, discard));
+    const size_t bytes = offsetof(struct henge_allocator, discard);
+    cr_assert_eq(henge_jemalloc_create_sized(&allocator, bytes), HENGE_OK);
+    cr_assert_eq(allocator.size_bytes, bytes);
     henge_jemalloc_destroy(&allocator);
     cr_assert(allocator.discard == before.discard);
 }

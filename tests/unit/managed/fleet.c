@@ -316,7 +316,7 @@ static void apply_to_key(struct fleet_member *member, const struct henge_topolog
     if (event->type == HENGE_TOPOLOGY_DELETE) {
         member->counts.keys_deleted += member->versions[key] != 0;
         member->versions[key] = 0;
-    } else if (event->type == HENGE_TOPOLOGY_GAINED) {
+    } else if (event->type == HENGE_TOPOLOGY_PRIMARY_GAINED) {
         cr_assert(member->tokens[key] == 0);
         member->tokens[key] = event->epoch;
     } else {

@@ -352,7 +352,7 @@ Test(messenger, room_is_told, .init = begin_two, .fini = end, .timeout = WORLD_C
     while (henge_send(world.messengers[0], &message) == HENGE_OK) {
     }
     const struct henge_message_event event = world_await(&world, 0, ALL);
-    cr_assert_eq(event.type, HENGE_MESSAGE_ROOM);
+    cr_assert_eq(event.type, HENGE_MESSAGE_WRITABLE);
     cr_assert_eq(event.slot, message.slot);
     cr_assert_eq(henge_send(world.messengers[0], &message), HENGE_OK);
     free(payload);
@@ -377,7 +377,7 @@ Test(messenger, room_is_told_once, .init = begin_two, .fini = end, .timeout = WO
         }
     }
     cr_assert_eq(henge_messenger_next(world.messengers[0], &event), HENGE_OK);
-    cr_assert_eq(event.type, HENGE_MESSAGE_ROOM);
+    cr_assert_eq(event.type, HENGE_MESSAGE_WRITABLE);
     cr_assert_eq(henge_messenger_next(world.messengers[0], &event), HENGE_EMPTY);
     free(payload);
 }

@@ -124,7 +124,7 @@ Test(messenger, returned_messages_wait_for_a_full_queue, .init = begin_small_que
         for (int i = 0; i < NODES; i++) {
             while (henge_messenger_next(world.messengers[i], &event) == HENGE_OK) {
                 received += i == 2;
-                has_room |= event.type == HENGE_MESSAGE_ROOM && event.slot == old_owner;
+                has_room |= event.type == HENGE_MESSAGE_WRITABLE && event.slot == old_owner;
             }
         }
     }

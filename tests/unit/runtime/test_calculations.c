@@ -60,7 +60,7 @@ Test(events, each_event_type_has_its_own_text) {
         [HENGE_MEMBER_LEFT] = "member-left",
         [HENGE_MEMBER_FAILED] = "member-failed",
         [HENGE_MEMBER_EVICTED] = "member-evicted",
-        [HENGE_TOPOLOGY_CHANGED] = "topology-changed",
+        [HENGE_RING_CHANGED] = "topology-changed",
         [HENGE_PARTITIONED] = "partitioned",
         [HENGE_NAME_CONFLICT] = "name-conflict",
         [HENGE_RESYNC] = "resync",

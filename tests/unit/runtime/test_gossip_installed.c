@@ -52,7 +52,7 @@ Test(gossip_installed, is_the_ring_of_the_view_at_once) {
     cr_assert_eq(install(17, members, 2), HENGE_OK);
     cr_expect_eq(henge_view_installed_version(view()), 17);
     cr_expect_eq(henge_ring_fingerprint(current()), fingerprint_of(members, 2));
-    cr_expect_eq(world.event.type, HENGE_TOPOLOGY_CHANGED);
+    cr_expect_eq(world.event.type, HENGE_RING_CHANGED);
     const uint32_t a = henge_view_self(view());
     cr_expect_str_eq(henge_ring_name(current(), a), "a");
     cr_expect(henge_view_is_up(view(), a));

@@ -60,7 +60,7 @@ Test(gossip_topology, an_epoch_with_the_same_rings_is_published_immediately_and_
     record.members[1].next_weight = 2;
     follow_record(&record);
     cr_expect(points_of(NULL, HENGE_RING_NEXT) == 60);
-    cr_expect(world.event.number == events + 2, "TOPOLOGY_CHANGED, then EPOCH_CHANGED");
+    cr_expect(world.event.number == events + 2, "RING_CHANGED, then EPOCH_CHANGED");
 }
 
 Test(gossip_topology, a_rejected_record_changes_nothing) {

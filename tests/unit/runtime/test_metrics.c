@@ -91,19 +91,6 @@ Test(metrics, every_byte_received_was_counted_as_sent, .timeout = 120) {
     henge_runtime_destroy(runtime);
 }
 
-Test(metrics, the_original_conditions_fit_the_array_of_a_released_caller) {
-    struct henge_condition_state condition = {.size_bytes = sizeof(condition)};
-    const char *names[HENGE_CONDITIONS_MAX];
-    for (size_t i = 0; i < HENGE_CONDITIONS_MAX; i++) {
-        cr_assert_eq(henge_condition_at(i, &condition), HENGE_OK);
-        names[i] = condition.name;
-        for (size_t earlier = 0; earlier < i; earlier++) {
-            cr_expect_str_neq(names[earlier], names[i]);
-        }
-    }
-    cr_expect_eq(henge_condition_at(HENGE_CONDITIONS_MAX, &condition), HENGE_NOT_FOUND);
-}
-
 static size_t count_samples(const char *text, const char *condition) {
     char label[128];
     snprintf(label, sizeof(label), ",name=\"%s\",", condition);
@@ -114,7 +101,7 @@ static size_t count_samples(const char *text, const char *condition) {
     return count;
 }
 
-Test(metrics, newer_conditions_never_displace_a_released_metric, .timeout = 60) {
+Test(metrics, a_small_buffer_omits_inactive_conditions_first, .timeout = 60) {
     struct henge_config config = nodes_config("a", 1);
     struct henge_runtime *runtime = nodes_runtime(&config);
     struct henge_node *node = nodes_start(runtime, &config, "a", NULL);
@@ -125,17 +112,16 @@ Test(metrics, newer_conditions_never_displace_a_released_metric, .timeout = 60) 
     for (; henge_condition_catalog_at(count, &condition) == HENGE_OK; count++) {
         cr_expect_eq(count_samples(text, condition.name), 1u, "%s", condition.name);
     }
-    cr_expect_null(strstr(strstr(text, "# HELP henge_topology_epoch"), "henge_condition{"));
 
-    /* Too small for the newer conditions, but ample without them: each takes over 60 bytes. */
-    const size_t tight = bytes + 1 - 16 * (count - HENGE_CONDITIONS_MAX);
-    if (count > HENGE_CONDITIONS_MAX) {
-        cr_assert_eq(henge_stats_prometheus(node, text, tight, &bytes), HENGE_OK);
-    }
+    /* An application's conditions come last in the catalog, but an active one is listed first. */
+    cr_assert_eq(henge_condition_define(node, "app.full", HENGE_SEVERITY_WARNING, false), HENGE_OK);
+    cr_assert_eq(henge_condition_raise(node, "app.full", "cause", "remedy"), HENGE_OK);
+    const size_t tight = (size_t)(strstr(text, "\nhenge_condition{") - text) + 1024;
+    cr_assert_eq(henge_stats_prometheus(node, text, tight, &bytes), HENGE_OK);
     cr_expect_eq(strlen(text), bytes);
-    cr_expect(strstr(text, "} 0\n# HELP henge_topology_epoch"));
-    for (size_t i = 0; henge_condition_at(i, &condition) == HENGE_OK; i++) {
-        cr_expect_eq(count_samples(text, condition.name), 1u, "%s", condition.name);
-    }
+    cr_expect_str_eq(text + bytes - 4, "} 0\n");
+    cr_expect(strstr(text, "\nhenge_topology_epoch{"));
+    cr_expect(strstr(text, ",name=\"app.full\",severity=\"warning\"} 1\n"));
+    cr_expect_eq(count_samples(text, condition.name), 0u, "%s", condition.name);
     henge_runtime_destroy(runtime);
 }

@@ -65,31 +65,20 @@ static void use_config(struct henge_config *config) {
     cr_expect_eq(config->size_bytes, size_bytes);
 }
 
-Test(program_versions, a_config_of_the_first_release) {
+Test(program_versions, a_config_from_the_function_without_a_size) {
     struct henge_config *config = struct_room(CONFIG_BYTES);
-    (henge_config_init)(config, HENGE_PRESET_LAN); /* no macro: the symbol that old programs call */
+    (henge_config_init)(config, HENGE_PRESET_LAN); /* not the macro */
     cr_assert_eq(config->size_bytes, CONFIG_BYTES);
     use_config(config);
 }
 
-Test(program_versions, a_config_without_stall_ms_has_it_off) {
-    const size_t bytes = offsetof(struct henge_config, topology_stall_ms);
-    struct henge_config *config = struct_room(bytes);
-    char value[16];
-    henge_config_init_sized(config, bytes, HENGE_PRESET_LAN);
-    use_config(config);
-    cr_assert_eq(henge_config_get(config, "topology.stall_ms", value, sizeof(value)), HENGE_OK);
-    cr_expect_str_eq(value, "0");
-}
-
-Test(program_versions, a_config_without_steps_has_them_off) {
+Test(program_versions, a_config_without_steps_is_rejected) {
     const size_t bytes = offsetof(struct henge_config, topology_steps);
     struct henge_config *config = struct_room(bytes);
-    char value[16];
+    char reason[HENGE_REASON_BYTES];
     henge_config_init_sized(config, bytes, HENGE_PRESET_LAN);
-    use_config(config);
-    cr_assert_eq(henge_config_get(config, "topology.steps", value, sizeof(value)), HENGE_OK);
-    cr_expect_str_eq(value, "no");
+    cr_assert_eq(henge_config_validate(config, reason, sizeof(reason)), HENGE_INVALID);
+    cr_expect_not_null(strstr(reason, "rebuild it"), "%s", reason);
 }
 
 Test(program_versions, a_config_of_a_later_release) {
@@ -318,11 +307,7 @@ static void use_ring(size_t more) {
         {.name = "b", .zone = "y", .ring_state = HENGE_RING_ACTIVE, .weight = 1, .vnodes = 10}};
     for (size_t i = 0; i < 2; i++) {
         struct henge_ring_member *member = (void *)(members + i * stride);
-        if (more == 0) {
-            (henge_ring_member_of)(&seen[i], member);
-        } else {
-            henge_ring_member_of_sized(&seen[i], stride, member);
-        }
+        henge_ring_member_of_sized(&seen[i], stride, member);
         cr_assert_eq(member->size_bytes, stride);
     }
     memset(parameters, 0, RING_PARAMETERS_BYTES + more);

@@ -60,12 +60,12 @@ const char *henge_ring_state_text(enum henge_ring_state state) {
 }
 
 const char *henge_event_type_text(enum henge_event_type type) {
-    return type == HENGE_TOPOLOGY_CHANGED ? "topology-changed"
-           : type == HENGE_RESYNC         ? "resync"
-           : type == HENGE_PARTITIONED    ? "partitioned"
-           : type == HENGE_NAME_CONFLICT  ? "name-conflict"
-           : type == HENGE_MEMBER_FAILED  ? "member-failed"
-                                          : "member-joined";
+    return type == HENGE_RING_CHANGED    ? "topology-changed"
+           : type == HENGE_RESYNC        ? "resync"
+           : type == HENGE_PARTITIONED   ? "partitioned"
+           : type == HENGE_NAME_CONFLICT ? "name-conflict"
+           : type == HENGE_MEMBER_FAILED ? "member-failed"
+                                         : "member-joined";
 }
 
 const char *henge_event_cause_text(enum henge_event_cause cause) {

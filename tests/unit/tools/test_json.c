@@ -291,7 +291,7 @@ Test(json, each_kind_of_event_has_its_own_keys) {
         json_event(&event),
         "{\"event\": \"member-joined\", \"number\": 4, \"time_ms\": 1000, \"time\": \"1970-01-01T00:00:01.000Z\", \"name\": "
         "\"n2\", \"address\": \"127.0.0.1:1\", \"generation\": 8, \"version\": 2}\n");
-    event = (struct henge_event){.type = HENGE_TOPOLOGY_CHANGED,
+    event = (struct henge_event){.type = HENGE_RING_CHANGED,
                                  .number = 5,
                                  .time_ms = 1001,
                                  .ring_version_old = 1,

@@ -110,7 +110,7 @@ void managed_on_drained(struct member *member, bool is_late) {
 }
 
 void managed_on_primary(const struct member *member, const struct henge_topology_event *event) {
-    const bool is_gained = event->type == HENGE_TOPOLOGY_GAINED;
+    const bool is_gained = event->type == HENGE_TOPOLOGY_PRIMARY_GAINED;
     for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
         uint64_t *gained = &host_of(member)->gained[key];
         if (key_is_in(key, event->after, event->until)) {

@@ -14,7 +14,7 @@ enum { TOLD_IN = 1, TOLD_SUSPECT = 2, TABLE_IN = 4, TABLE_SUSPECT = 8 };
 
 struct teller {
     uint64_t number;       /* of its last event */
-    uint64_t ring_version; /* of its last TOPOLOGY_CHANGED; 0: none yet */
+    uint64_t ring_version; /* of its last RING_CHANGED; 0: none yet */
     uint64_t told, seen;   /* comings and goings: by events, in the table */
 };
 
@@ -165,7 +165,7 @@ static void on_event(struct watch *watch, void *state, uint32_t host, uint32_t s
                      (unsigned long long)event->number, (unsigned long long)teller->number);
     }
     teller->number = event->number;
-    if (event->type == HENGE_TOPOLOGY_CHANGED) {
+    if (event->type == HENGE_RING_CHANGED) {
         on_topology(watch, teller, host, event);
     } else if (event->type < HENGE_EVENT_TYPE_COUNT && rules[event->type].is_of_member &&
                subject != SIM_NOBODY) {
