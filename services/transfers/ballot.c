@@ -5,17 +5,17 @@
 
 /* While the whole cluster is joining, there is only a next ring. */
 bool ballot_is_voter(const struct henge_transfers *transfers, const struct store_peer *peer) {
-    const bool has_owners = henge_ring_members_count(transfers->rings[HENGE_RING_CURRENT]) > 0;
+    const bool has_owners = henge_ring_members_count(transfers->rings.of[HENGE_RING_CURRENT]) > 0;
     return peer->is_in_ring[has_owners ? HENGE_RING_CURRENT : HENGE_RING_NEXT];
 }
 
 bool ballot_awaits(const struct henge_transfers *transfers, const struct store_peer *peer) {
     return peer != transfers->self && peer_is_in_a_ring(peer) && peer_is_paired(peer) &&
-           peer->marker.disk != 0 && peer->disk.finding == FINDING_NONE;
+           peer->marker.disk != 0 && peer->testimony.finding == FINDING_NONE;
 }
 
 static bool vouches(const struct store_peer *peer) {
-    return peer->is_up && peer->disk.finding == FINDING_OWNER && peer_is_in_a_ring(peer);
+    return peer->is_up && peer->testimony.finding == FINDING_OWNER && peer_is_in_a_ring(peer);
 }
 
 struct ballot ballot_count(const struct henge_transfers *transfers) {
@@ -24,7 +24,7 @@ struct ballot ballot_count(const struct henge_transfers *transfers) {
         const struct store_peer *peer = transfers->peers.all[i];
         const bool is_self = peer == transfers->self;
         const bool has_answered = is_self || peer_lacks_option(peer) ||
-                                  (peer->is_up && peer->disk.finding != FINDING_NONE);
+                                  (peer->is_up && peer->testimony.finding != FINDING_NONE);
         if (peer->is_up && peer_is_in_a_ring(peer)) {
             ballot.possible.live++;
             ballot.answered.live += has_answered;
@@ -39,7 +39,7 @@ struct ballot ballot_count(const struct henge_transfers *transfers) {
         ballot.answered.voters += has_answered;
         ballot.vouched.voters += is_self || vouches(peer);
         ballot.awaited += ballot_awaits(transfers, peer) && !peer->is_suspect;
-        ballot.unaware += peer->disk.finding == FINDING_UNKNOWN;
+        ballot.unaware += peer->testimony.finding == FINDING_UNKNOWN;
         ballot.is_founding &= peer->is_up && peer->state == HENGE_RING_JOINING;
         ballot.has_uncovered |= peer->disk.is_uncovered;
     }
@@ -51,7 +51,7 @@ struct ballot ballot_count(const struct henge_transfers *transfers) {
  * the majority, so both must have been steady. */
 bool ballot_is_carried(const struct henge_transfers *transfers, const struct ballot *ballot,
                        struct votes votes) {
-    const bool is_steady = transfers->now_ns - transfers->disk.majority_ns >= STEADY_NS;
+    const bool is_steady = transfers->now_ns - transfers->admission.majority_ns >= STEADY_NS;
     return is_majority(votes.voters, ballot->possible.voters + ballot->missing) ||
            (2 * votes.voters == ballot->possible.voters && votes.live == ballot->possible.live &&
             ballot->missing == 0 && is_steady);
@@ -74,7 +74,8 @@ struct votes ballot_votes_for(const struct henge_transfers *transfers, const str
     struct votes votes = ballot->vouched;
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
-        if (peer->disk.doubts.count > 0 && vouches(peer) && ranges_cut(&peer->disk.doubts, piece)) {
+        if (peer->testimony.doubts.count > 0 && vouches(peer) &&
+            ranges_cut(&peer->testimony.doubts, piece)) {
             votes.voters -= ballot_is_voter(transfers, peer);
             votes.live--;
         }

@@ -3,6 +3,7 @@
  *
  * The store's thread replaces an immutable copy of the set. Readers use it inside a read-side
  * critical section, so the gossip thread frees the old copy after a grace period (base/epoch.h). */
+#include "base/assert.h"
 #include "base/epoch.h"
 #include "core/node/views/view.h"
 #include "services/transfers/transfers_internal.h"
@@ -34,73 +35,96 @@ static void release(struct epoch_entry *entry) {
 }
 
 static enum henge_transfers_state state_of(const struct henge_transfers *transfers) {
-    const struct ranges *owned = &transfers->owns[HENGE_RING_CURRENT];
+    const struct ranges *owned = &transfers->holdings.owns[HENGE_RING_CURRENT];
     struct range missing;
-    if (!disk_is_admitted(transfers)) {
-        const uint64_t left_ns = transfers->disk.left_ns;
+    if (!disk_is_admitted(&transfers->disk)) {
+        const uint64_t left_ns = transfers->admission.left_ns;
         const bool is_leaving =
-            disk_is_withdrawing(transfers) &&
+            disk_is_withdrawing(&transfers->disk) &&
             (left_ns == 0 || transfers->now_ns - left_ns < WITHDRAWAL_MS * NS_PER_MS);
         return transfers->disk.standing == STANDING_REFUSED && !is_leaving
                    ? HENGE_TRANSFERS_REFUSED
                    : HENGE_TRANSFERS_CHECKING;
     }
-    return owned->count == 0 || ranges_find_difference(owned, &transfers->had, 0, &missing)
+    return owned->count == 0 ||
+                   ranges_find_difference(owned, &transfers->holdings.complete, 0, &missing)
                ? HENGE_TRANSFERS_INCOMPLETE
                : HENGE_TRANSFERS_COMPLETE;
 }
 
+void complete_begin(struct henge_transfers *transfers) {
+    atomic_init(&transfers->published.state, disk_is_admitted(&transfers->disk)
+                                                 ? HENGE_TRANSFERS_INCOMPLETE
+                                                 : HENGE_TRANSFERS_CHECKING);
+}
+
 void complete_publish(struct henge_transfers *transfers) {
-    const struct ranges *had = &transfers->had, *settled = &transfers->settled;
-    const bool is_due =
-        transfers->had_grew &&
-        (has_next_ranges(transfers) || transfers->now_ns - transfers->published_ns >= PUBLISH_NS);
-    if (!is_due && !transfers->must_publish) {
+    const struct ranges *complete = &transfers->holdings.complete,
+                        *settled = &transfers->settling.ranges;
+    const bool is_due = schedule_has(&transfers->schedule, CHORE_PUBLISH_SOON) &&
+                        (holdings_have_next(&transfers->holdings) ||
+                         transfers->now_ns - transfers->published.at_ns >= PUBLISH_NS);
+    if (!is_due && !schedule_has(&transfers->schedule, CHORE_PUBLISH)) {
         return;
     }
     struct memory memory;
     memory_init(&memory, &transfers->memory.allocator);
     /* If out of memory, nothing is reported as complete, which is safe. */
     struct complete_set *set =
-        had->count == 0
+        complete->count == 0
             ? NULL
-            : memory_alloc(&memory, set_bytes(had->count + settled->count), HENGE_MEMORY_CORE);
+            : memory_alloc(&memory, set_bytes(complete->count + settled->count), HENGE_MEMORY_CORE);
     if (set != NULL) {
         *set = (struct complete_set){
             .entry.release = release,
             .allocator = memory.allocator,
-            .absences = transfers->absences,
-            .ring_version = henge_ring_version(transfers->rings[HENGE_RING_CURRENT]),
-            .next_fingerprint = henge_ring_fingerprint(transfers->rings[HENGE_RING_NEXT]),
-            .ranges = {.all = set->all, .count = had->count},
-            .settled = {.all = set->all + had->count, .count = settled->count}};
-        memcpy(set->all, had->all, had->count * sizeof(struct range));
+            .absences = transfers->roster.absences,
+            .ring_version = henge_ring_version(transfers->rings.of[HENGE_RING_CURRENT]),
+            .next_fingerprint = henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT]),
+            .ranges = {.all = set->all, .count = complete->count},
+            .settled = {.all = set->all + complete->count, .count = settled->count}};
+        memcpy(set->all, complete->all, complete->count * sizeof(struct range));
         for (uint32_t i = 0; i < settled->count; i++) {
             set->settled.all[i] = settled->all[i];
         }
     }
     /* Release: pairs with the load in henge_transfers_view_has. */
     struct complete_set *old =
-        atomic_exchange_explicit(&transfers->complete, set, memory_order_release);
+        atomic_exchange_explicit(&transfers->published.set, set, memory_order_release);
     if (old != NULL) {
-        old->entry.next = transfers->retired;
-        transfers->retired = &old->entry;
+        old->entry.next = transfers->published.retired;
+        transfers->published.retired = &old->entry;
     }
     /* Release: pairs with henge_transfers_get_state, whose caller then finds the new set. */
-    atomic_store_explicit(&transfers->state, state_of(transfers), memory_order_release);
-    transfers->must_publish = false;
-    transfers->had_grew = set == NULL && had->count > 0;
-    transfers->published_ns = transfers->now_ns;
+    atomic_store_explicit(&transfers->published.state, state_of(transfers), memory_order_release);
+    schedule_done(&transfers->schedule, CHORE_PUBLISH | CHORE_PUBLISH_SOON);
+    if (set == NULL && complete->count > 0) {
+        schedule_add(&transfers->schedule, CHORE_PUBLISH_SOON);
+    }
+    transfers->published.at_ns = transfers->now_ns;
+}
+
+void complete_hand_over(struct henge_transfers *transfers, struct epoch_entry *remaining) {
+    transfers->published.retired = remaining;
+}
+
+void complete_verify(const struct henge_transfers *transfers) {
+    const struct complete_set *set =
+        atomic_load_explicit(&transfers->published.set, memory_order_relaxed);
+    ASSERT(set == NULL || ranges_include(&transfers->holdings.complete, &set->ranges));
+    ASSERT(set == NULL || ranges_include(&transfers->settling.ranges, &set->settled));
+    ASSERT(set == NULL || set->absences == transfers->roster.absences);
 }
 
 void complete_destroy(struct henge_transfers *transfers) {
-    struct complete_set *set = atomic_load_explicit(&transfers->complete, memory_order_relaxed);
+    struct complete_set *set =
+        atomic_load_explicit(&transfers->published.set, memory_order_relaxed);
     if (set != NULL) {
         release(&set->entry);
     }
-    while (transfers->retired != NULL) {
-        struct epoch_entry *entry = transfers->retired;
-        transfers->retired = entry->next;
+    while (transfers->published.retired != NULL) {
+        struct epoch_entry *entry = transfers->published.retired;
+        transfers->published.retired = entry->next;
         release(entry);
     }
 }
@@ -129,7 +153,7 @@ bool henge_transfers_view_has(const struct henge_transfers *transfers,
                               const struct henge_view *view, uint64_t after, uint64_t until) {
     /* Acquire: pairs with the exchange in complete_publish. */
     const struct complete_set *set =
-        atomic_load_explicit(&transfers->complete, memory_order_acquire);
+        atomic_load_explicit(&transfers->published.set, memory_order_acquire);
     if (set == NULL || !ranges_have_interval(&set->ranges, after, until)) {
         return false;
     }
@@ -148,12 +172,12 @@ bool henge_transfers_view_is_settled(const struct henge_transfers *transfers,
                                      uint64_t until) {
     /* Acquire: pairs with the exchange in complete_publish. */
     const struct complete_set *set =
-        atomic_load_explicit(&transfers->complete, memory_order_acquire);
+        atomic_load_explicit(&transfers->published.set, memory_order_acquire);
     return set != NULL && ranges_have_interval(&set->settled, after, until) &&
            view->absences == set->absences && has_same_rings(transfers, view, set);
 }
 
 enum henge_transfers_state henge_transfers_get_state(const struct henge_transfers *transfers) {
     /* Acquire: pairs with the store in complete_publish. */
-    return atomic_load_explicit(&transfers->state, memory_order_acquire);
+    return atomic_load_explicit(&transfers->published.state, memory_order_acquire);
 }

@@ -16,21 +16,16 @@ void coverage_step(struct henge_transfers *transfers) {
         is_in_debt |= peer_is_in_a_ring(peer) && peer_is_owed(peer);
     }
     const bool was_covered = disk->is_covered;
-    const size_t owners = henge_ring_members_count(transfers->rings[HENGE_RING_CURRENT]);
-    if (is_mixed && disk_is_admitted(transfers)) {
-        disk->is_covered = disk->is_covering = false;
+    const size_t owners = henge_ring_members_count(transfers->rings.of[HENGE_RING_CURRENT]);
+    if (is_mixed && disk_is_admitted(&transfers->disk)) {
+        disk_uncover(disk);
     } else if ((!disk->is_covered || disk->is_restored) && !disk->is_covering && !is_undeclared) {
-        for (uint32_t i = 0; i < peers->count; i++) {
-            debts_owe_all(transfers, peers->all[i]);
-        }
-        disk->is_covering = transfers->is_sweeping = true;
+        debts_owe_everyone(transfers);
+        disk_begin_covering(disk);
     } else if (disk->is_covering && !is_in_debt && owners > transfers->replicas / 2) {
-        disk->is_covered = true;
-        disk->is_covering = disk->is_restored = false;
-        transfers->save_ns = 0;
+        disk_cover(disk);
     }
     if (disk->is_covered != was_covered) {
-        transfers->save_ns = transfers->view_number = 0;
         log_write(
             transfers->env->log, HENGE_LOG_INFO, "%s: %s", transfers->self->name,
             disk->is_covered

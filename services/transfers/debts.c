@@ -1,18 +1,22 @@
 /* services/transfers/debts.c - keeps track of the ranges that each owner has yet to fetch from this
  * member. Every function here can be repeated after it has run out of memory. */
+#include "base/min_max.h"
 #include "services/transfers/transfers_internal.h"
 
 /* A store with unknown content owes every owner all of its ranges. To bound the load on a large
  * cluster, it starts offers to at most this many owners per second. */
 enum { SWEEP_BATCH = 16 };
 
+#define OFFER_FIRST_NS (250 * NS_PER_MS)
+#define OFFER_LAST_NS (4 * NS_PER_S)
+
 /* Fetches that the peer has begun so far no longer count. */
 static void renew_offers(struct henge_transfers *transfers, struct store_peer *peer) {
-    peer->serial = ++transfers->clock;
+    peer->serial = clock_advance(transfers);
     peer->offer_ns = peer->offer_wait_ns = 0;
-    transfers->has_new_debts = true;
-    transfers->settled_ns = TIME_NEVER;
-    transfers->save_ns = 0;
+    schedule_add(&transfers->schedule, CHORE_FIND_UNCONTESTED);
+    release_disturb(&transfers->release);
+    schedule_save(&transfers->schedule);
 }
 
 void debts_owe_all(struct henge_transfers *transfers, struct store_peer *peer) {
@@ -34,7 +38,7 @@ static bool owe(struct henge_transfers *transfers, struct store_peer *peer, stru
 
 /* A new owner lacks the writes that were accepted here while it was not one. */
 bool owe_new_owners(struct henge_transfers *transfers, const void *rings, struct range *piece) {
-    const struct owners before = owners_in(transfers, transfers->rings, piece);
+    const struct owners before = owners_in(transfers, transfers->rings.of, piece);
     const struct owners after = owners_in(transfers, rings, piece);
     bool has_memory = true;
     bool has_changed = before.count != after.count;
@@ -65,7 +69,7 @@ bool owe_all_owners(struct henge_transfers *transfers, const void *rings, struct
 
 /* The batch is the peers whose serial is above *since. */
 static bool owe_batch(struct henge_transfers *transfers, const void *since, struct range *piece) {
-    const struct owners owners = owners_in(transfers, transfers->rings, piece);
+    const struct owners owners = owners_in(transfers, transfers->rings.of, piece);
     bool has_memory = true;
     for (uint32_t i = 0; i < owners.count; i++) {
         if (owners.all[i]->serial > *(const uint64_t *)since) {
@@ -79,7 +83,7 @@ static bool add_owed_all(struct henge_transfers *transfers) {
     const struct peer_table *peers = &transfers->peers;
     const uint64_t since = transfers->clock;
     bool has_more = false;
-    if (transfers->is_sweeping && transfers->now_ns < transfers->sweep_ns) {
+    if (transfers->debts.is_sweeping && transfers->now_ns < transfers->debts.sweep_ns) {
         return true;
     }
     for (uint32_t i = 0; i < peers->count && !has_more; i++) {
@@ -87,21 +91,21 @@ static bool add_owed_all(struct henge_transfers *transfers) {
             !peer_is_in_a_ring(peers->all[i])) {
             peers->all[i]->is_owed_all = false;
         } else if (peers->all[i]->is_owed_all && peers->all[i]->is_up) {
-            has_more = transfers->is_sweeping && transfers->clock - since == SWEEP_BATCH;
+            has_more = transfers->debts.is_sweeping && transfers->clock - since == SWEEP_BATCH;
             if (!has_more) {
                 renew_offers(transfers, peers->all[i]);
             }
         }
     }
     if (transfers->clock > since &&
-        !for_each_piece(transfers, &transfers->stored, owe_batch, &since)) {
+        !for_each_piece(transfers, &transfers->holdings.stored, owe_batch, &since)) {
         return false;
     }
     for (uint32_t i = 0; i < peers->count; i++) {
         peers->all[i]->is_owed_all &= peers->all[i]->serial <= since;
     }
-    transfers->is_sweeping = has_more;
-    transfers->sweep_ns = transfers->now_ns + NS_PER_S;
+    transfers->debts.is_sweeping = has_more;
+    transfers->debts.sweep_ns = transfers->now_ns + NS_PER_S;
     return true;
 }
 
@@ -109,12 +113,13 @@ static bool add_owed_all(struct henge_transfers *transfers) {
  * draining member does not rely on that, because its receipts are the evidence for DRAINED. */
 static bool find_uncontested(struct henge_transfers *transfers) {
     struct memory *memory = &transfers->memory;
-    struct ranges *result = &transfers->uncontested;
+    struct ranges *result = &transfers->debts.uncontested;
     struct ranges owed = {0};
     struct ranges contested = {0};
     ranges_clear(result, memory);
-    bool has_memory = transfers->is_sweeping || transfers->self->state == HENGE_RING_DRAINING ||
-                      ranges_unite(result, memory, &transfers->had);
+    bool has_memory = transfers->debts.is_sweeping ||
+                      transfers->self->state == HENGE_RING_DRAINING ||
+                      ranges_unite(result, memory, &transfers->holdings.complete);
     for (uint32_t i = 0; has_memory && result->count > 0 && i < transfers->peers.count; i++) {
         const struct ranges *debt = &transfers->peers.all[i]->debt;
         for (uint32_t k = 0; has_memory && k < debt->count; k++) {
@@ -128,24 +133,66 @@ static bool find_uncontested(struct henge_transfers *transfers) {
     }
     ranges_clear(&owed, memory);
     ranges_clear(&contested, memory);
-    transfers->has_new_debts = !has_memory;
+    if (has_memory) {
+        schedule_done(&transfers->schedule, CHORE_FIND_UNCONTESTED);
+    }
     return has_memory;
 }
 
 bool debts_step(struct henge_transfers *transfers) {
-    return add_owed_all(transfers) && (!transfers->has_new_debts || find_uncontested(transfers));
+    return add_owed_all(transfers) &&
+           (!schedule_has(&transfers->schedule, CHORE_FIND_UNCONTESTED) ||
+            find_uncontested(transfers));
 }
 
-bool debts_assume_the_worst(struct henge_transfers *transfers) {
-    if (!ranges_add(&transfers->stored, &transfers->memory, RANGE_ALL)) {
-        return false;
-    }
+void debts_owe_everyone(struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         debts_owe_all(transfers, transfers->peers.all[i]);
     }
-    transfers->is_content_unknown = transfers->is_content_restored = false;
-    transfers->is_sweeping = true;
-    transfers->is_quiesced = false;
-    transfers->released_view = 0;
+    transfers->debts.is_sweeping = true;
+}
+
+bool debts_assume_the_worst(struct henge_transfers *transfers) {
+    if (!holdings_assume_the_worst(&transfers->holdings)) {
+        return false;
+    }
+    debts_owe_everyone(transfers);
+    release_outdate_views(&transfers->release);
     return true;
+}
+
+bool debts_restore(struct henge_transfers *transfers, struct store_peer *peer,
+                   const struct ranges *debt, bool is_owed_all) {
+    peer->serial = clock_advance(transfers);
+    if (is_owed_all) {
+        debts_owe_all(transfers, peer);
+    }
+    return ranges_unite(&peer->debt, &transfers->memory, debt);
+}
+
+void debts_cancel(struct henge_transfers *transfers, struct store_peer *peer) {
+    ranges_clear(&peer->debt, &transfers->memory);
+}
+
+void debts_offered(const struct henge_transfers *transfers, struct store_peer *peer,
+                   uint64_t next_from) {
+    peer->offer_from = next_from;
+    peer->offer_wait_ns = min_of(2 * peer->offer_wait_ns + OFFER_FIRST_NS, OFFER_LAST_NS);
+    peer->offer_ns = transfers->now_ns + peer->offer_wait_ns;
+}
+
+void debts_take_receipt(struct henge_transfers *transfers, struct store_peer *peer,
+                        struct range range) {
+    if (ranges_overlap(&peer->debt, range)) {
+        (void)ranges_remove(&peer->debt, &transfers->memory, range);
+        transfers->debts.serves_all |= !ranges_overlap(&transfers->holdings.owned, range);
+        schedule_save_soon(&transfers->schedule, transfers->now_ns);
+        if (peer->offer_from != 0) { /* the last offer did not hold everything */
+            peer->offer_ns = time_earlier(peer->offer_ns, transfers->now_ns + OFFER_FIRST_NS);
+        }
+    }
+}
+
+void debts_deinit(struct henge_transfers *transfers) {
+    ranges_clear(&transfers->debts.uncontested, &transfers->memory);
 }

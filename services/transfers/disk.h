@@ -19,6 +19,7 @@
 
 #include "core/node/stores/store_marker.h"
 #include "services/transfers/ranges.h"
+#include "services/transfers/schedule.h"
 
 /* What has become of a disk. It only advances, and is part of the wire and file formats. */
 enum disk_fate {
@@ -43,6 +44,7 @@ enum finding {
     FINDING_RETIRED
 };
 
+/* Another member's disk. Only witness.c writes it. */
 struct peer_disk {
     /* What this store has witnessed. These fields are saved. */
     uint64_t id;         /* 0: unknown */
@@ -55,16 +57,24 @@ struct peer_disk {
     bool missed_lapses;   /* it was down for some of them, while this store had a majority */
     bool is_removed; /* the node's list of owners has accounted for its absence from the ring */
 
-    uint64_t watching_ns;     /* since when it has certainly seen the rings for itself */
-    bool saw_lapses;          /* it has not been declared dead since the first of them */
-    bool is_updated;          /* its record has changed since it last lost a range */
-    enum finding finding;     /* its answer to this store's check */
-    uint64_t heard_from;      /* the first hash that this answer does not cover yet */
-    struct ranges doubts;     /* the parts of the claim for which that answer does not vouch */
-    uint64_t confirmed_round; /* the last retirement that it has confirmed */
+    uint64_t watching_ns; /* since when it has certainly seen the rings for itself */
+    bool saw_lapses;      /* it has not been declared dead since the first of them */
+    bool is_updated;      /* its record has changed since it last lost a range */
 };
 
+/* A witness's answer to this store's check. Only admission.c writes it. */
+struct testimony {
+    enum finding finding;
+    uint64_t heard_from;  /* the first hash that the answer does not cover yet */
+    struct ranges doubts; /* the parts of the claim for which it does not vouch */
+};
+
+/* This store's disk. Only the transitions below write it, and each schedules the work that it
+ * causes. */
 struct own_disk {
+    struct memory *memory;
+    struct schedule *schedule;
+
     /* These fields are saved. */
     uint64_t id; /* 0: the store does not have the option */
     enum standing standing;
@@ -76,25 +86,76 @@ struct own_disk {
     bool is_superseded;  /* REFUSED: its name belongs to another disk */
     struct ranges claim; /* complete before the restart or absence, and not confirmed since */
 
-    uint8_t checks;      /* completed by this process; wraps around */
-    uint8_t moves;       /* changes of its current ranges; wraps around */
-    bool was_absent;     /* set by a scan, and handled later in the same poll */
-    bool is_covering;    /* it has added the debts that hand off everything */
-    bool must_delete;    /* DISCARDING: the application has yet to take the DELETE */
-    enum finding ruling; /* the gravest finding of this check */
-    uint64_t round;      /* of the check; 0: begin another */
-    uint64_t round_ns, ask_ns;
-    uint64_t left_ns;     /* REFUSED: when the node began to leave; 0: it has not */
-    uint64_t majority_ns; /* since when the store has had a majority in this round */
+    uint8_t checks;   /* completed by this process; wraps around */
+    uint8_t moves;    /* changes of its current ranges; wraps around */
+    bool is_covering; /* it has added the debts that hand off everything */
+    bool must_delete; /* DISCARDING: the application has yet to take the DELETE */
 };
 
-/* The attempt to retire one disk. */
-struct retirement {
-    uint64_t member, disk;
-    uint64_t rings;    /* the fingerprint under which the owners confirm it */
-    uint64_t round;    /* 0: there is no attempt */
-    uint64_t ready_ns; /* since when one could have begun */
-    uint64_t ask_ns;
+/* What is known at the start of a store with the option. */
+struct disk_start {
+    uint64_t generation;                   /* of this member */
+    bool is_empty, is_restored;            /* as the application has declared */
+    bool has_state;                        /* the state file could be read */
+    bool has_same_replicas, has_all_rings; /* see struct previous_run */
 };
+
+/* Returns the disk of a store without the option, which is always TRUSTED. */
+struct own_disk disk_of(struct memory *memory, struct schedule *schedule);
+void disk_deinit(struct own_disk *disk);
+/* Adopts the saved fields, and takes ownership of the claim. */
+void disk_restore(struct own_disk *disk, const struct own_disk *saved);
+/* Decides where the disk stands at the start. Returns whether it keeps its identity. */
+bool disk_resume(struct own_disk *disk, const struct disk_start *start);
+
+/* The member has been absent. Returns whether that begins a check, with a claim to the complete
+ * ranges that it owns in the current ring. */
+bool disk_doubt(struct own_disk *disk, const struct ranges *complete, const struct ranges *owned);
+void disk_admit(struct own_disk *disk);
+void disk_trust(struct own_disk *disk, uint64_t generation);
+/* Trusts it under a new identity, to which nothing that the witnesses know applies. */
+void disk_renew(struct own_disk *disk, uint64_t generation);
+void disk_begin_discarding(struct own_disk *disk);
+void disk_deletion_issued(struct own_disk *disk);
+void disk_refuse(struct own_disk *disk, bool is_superseded);
+
+void disk_drop_claim(struct own_disk *disk);
+/* Keeps the part that is owned, or nothing if memory runs out. */
+void disk_narrow_claim(struct own_disk *disk, const struct ranges *owned);
+/* These two return false when out of memory. */
+bool disk_deny_claim(struct own_disk *disk, struct range range);
+bool disk_lose_ranges(struct own_disk *disk, const struct ranges *lost);
+
+void disk_uncover(struct own_disk *disk);
+void disk_begin_covering(struct own_disk *disk);
+/* It has handed off everything since disk_begin_covering. */
+void disk_cover(struct own_disk *disk);
+
+void disk_note_generation(struct own_disk *disk, uint64_t generation);
+/* Its ranges in the current ring have changed. */
+void disk_note_move(struct own_disk *disk);
+void disk_note_ownership(struct own_disk *disk);
+void disk_note_arrival(struct own_disk *disk);
+
+void disk_verify(const struct own_disk *disk);
+
+/* Returns whether the store may serve as a source. Without has_quorum_writes, it always may. */
+static inline bool disk_is_admitted(const struct own_disk *disk) {
+    return disk->standing >= STANDING_CLAIMING;
+}
+
+/* Returns whether the store may neither use its data nor fetch any. */
+static inline bool disk_is_in_doubt(const struct own_disk *disk) {
+    return disk->standing < STANDING_DISCARDING;
+}
+
+static inline bool disk_is_being_checked(const struct own_disk *disk) {
+    return disk->standing == STANDING_CHECKING || disk->standing == STANDING_CLAIMING;
+}
+
+/* A superseded disk does not leave, because its name is in use. */
+static inline bool disk_is_withdrawing(const struct own_disk *disk) {
+    return disk->standing == STANDING_REFUSED && !disk->is_superseded;
+}
 
 #endif

@@ -17,6 +17,17 @@ struct survey {
     uint8_t ranks[HENGE_ROUTE_OWNERS_MAX];
 };
 
+bool fetches_init(struct henge_transfers *transfers) {
+    transfers->fetches.all = memory_alloc_array(&transfers->memory, transfers->fetches_max,
+                                                sizeof(struct fetch), HENGE_MEMORY_CORE);
+    return transfers->fetches.all != NULL;
+}
+
+void fetches_deinit(struct henge_transfers *transfers) {
+    memory_release(&transfers->memory, transfers->fetches.all,
+                   transfers->fetches_max * sizeof(struct fetch), HENGE_MEMORY_CORE);
+}
+
 static void list_source(struct survey *survey, uint16_t slot, uint8_t rank) {
     uint32_t at = survey->listed;
     survey->listed += survey->listed < HENGE_ROUTE_OWNERS_MAX;
@@ -79,7 +90,7 @@ static struct survey survey_of(const struct henge_transfers *transfers,
         }
         return survey;
     }
-    owners_add(transfers, transfers->rings[HENGE_RING_CURRENT], transfers->replicas, &range,
+    owners_add(transfers, transfers->rings.of[HENGE_RING_CURRENT], transfers->replicas, &range,
                &owners);
     struct holder_walk walk = holder_walk_of(&transfers->peers, &owners, plan->range);
     for (const struct store_peer *peer; (peer = holder_walk_next(&walk)) != NULL;) {
@@ -130,8 +141,9 @@ void fetch_describe(struct henge_transfers *transfers, struct fetch *fetch,
                            (survey.down > 0 || survey.sources > survey.listed);
     fetch->is_void |= !is_enough(transfers, &fetch->plan, &survey);
     *event = event_of(HENGE_TRANSFER_FETCH, fetch);
-    event->is_owned = ranges_overlap(&transfers->owns[HENGE_RING_CURRENT], fetch->plan.range) &&
-                      !ranges_have(&transfers->had, fetch->plan.range);
+    event->is_owned =
+        ranges_overlap(&transfers->holdings.owns[HENGE_RING_CURRENT], fetch->plan.range) &&
+        !ranges_have(&transfers->holdings.complete, fetch->plan.range);
     event->sources_count = survey.listed;
     event->sources_down = survey.down;
     event->sources_complete = (uint8_t)min_of(survey.complete, survey.listed);
@@ -142,23 +154,16 @@ void fetch_describe(struct henge_transfers *transfers, struct fetch *fetch,
 
 /* --- Ending --- */
 
-static void retry_soon(struct henge_transfers *transfers) {
-    transfers->idle_until_ns = 0;
-    transfers->retry_wait_ns = 0;
-    transfers->retry_ns = time_earlier(transfers->retry_ns, transfers->now_ns + 50 * NS_PER_MS);
-}
-
 /* Makes the range available again: to the next inquiry, or to the holder's next offer. */
 static void give_back(struct henge_transfers *transfers, const struct plan *plan) {
     const struct candidate *holder = &plan->candidates[0];
     /* The holder need not be readable: it will repeat its offer when it is. */
     struct store_peer *peer =
         plan->is_handoff ? peer_table_find(&transfers->peers, holder->id) : NULL;
-    if (peer != NULL && peer->lifetime == holder->lifetime &&
-        !ranges_remove(&peer->taken, &transfers->memory, plan->range)) {
-        ranges_clear(&peer->taken, &transfers->memory);
+    if (peer != NULL && peer->lifetime == holder->lifetime) {
+        source_give_back(&peer->source, &transfers->memory, plan->range);
     }
-    retry_soon(transfers);
+    inquiries_retry_soon(transfers);
 }
 
 static void cancel(struct henge_transfers *transfers, struct fetch *fetch) {
@@ -172,8 +177,8 @@ static bool is_running(const struct fetch *fetch) {
 
 void fetches_check_owned(struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < transfers->fetches_max; i++) {
-        struct fetch *fetch = &transfers->fetches[i];
-        if (is_running(fetch) && !ranges_have(&transfers->owned, fetch->plan.range)) {
+        struct fetch *fetch = &transfers->fetches.all[i];
+        if (is_running(fetch) && !ranges_have(&transfers->holdings.owned, fetch->plan.range)) {
             cancel(transfers, fetch);
         }
     }
@@ -181,7 +186,7 @@ void fetches_check_owned(struct henge_transfers *transfers) {
 
 void fetches_cancel_fills(struct henge_transfers *transfers, const struct ranges *ranges) {
     for (uint32_t i = 0; i < transfers->fetches_max; i++) {
-        struct fetch *fetch = &transfers->fetches[i];
+        struct fetch *fetch = &transfers->fetches.all[i];
         if (is_running(fetch) && !fetch->plan.is_handoff &&
             ranges_overlap(ranges, fetch->plan.range)) {
             cancel(transfers, fetch);
@@ -191,15 +196,15 @@ void fetches_cancel_fills(struct henge_transfers *transfers, const struct ranges
 
 void fetches_cancel_all(struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < transfers->fetches_max; i++) {
-        if (is_running(&transfers->fetches[i])) {
-            cancel(transfers, &transfers->fetches[i]);
+        if (is_running(&transfers->fetches.all[i])) {
+            cancel(transfers, &transfers->fetches.all[i]);
         }
     }
 }
 
 bool fetches_are_running(const struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < transfers->fetches_max; i++) {
-        if (transfers->fetches[i].id != 0) {
+        if (transfers->fetches.all[i].id != 0) {
             return true;
         }
     }
@@ -208,7 +213,7 @@ bool fetches_are_running(const struct henge_transfers *transfers) {
 
 void fetches_check_sources(struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < transfers->fetches_max; i++) {
-        struct fetch *fetch = &transfers->fetches[i];
+        struct fetch *fetch = &transfers->fetches.all[i];
         if (!is_running(fetch)) {
             continue;
         }
@@ -217,21 +222,22 @@ void fetches_check_sources(struct henge_transfers *transfers) {
         fetch->plan.is_degraded =
             is_fill && survey.down > 0 && survey.complete < transfers->sources_needed;
         /* Without a complete source, every member must be asked: a newcomer may know of holders. */
-        const bool is_outdated = fetch->plan.needs_all && transfers->has_newcomer;
+        const bool is_outdated =
+            fetch->plan.needs_all && schedule_has(&transfers->schedule, CHORE_ASK_NEWCOMER);
         if (is_outdated || !is_enough(transfers, &fetch->plan, &survey) ||
             (fetch->plan.is_degraded && transfers->replicas <= 2) ||
-            (is_fill && transfers->has_missed_writes)) {
+            (is_fill && schedule_has(&transfers->schedule, CHORE_DROP_COMPLETE))) {
             cancel(transfers, fetch);
         } else if (fetch->plan.is_degraded) {
-            (void)ranges_add(&transfers->stalled, &transfers->memory, fetch->plan.range);
+            holdings_stall(&transfers->holdings, fetch->plan.range);
         }
     }
 }
 
 static struct fetch *find(const struct henge_transfers *transfers, uint64_t id) {
     for (uint32_t i = 0; i < transfers->fetches_max; i++) {
-        if (transfers->fetches[i].id == id) {
-            return &transfers->fetches[i];
+        if (transfers->fetches.all[i].id == id) {
+            return &transfers->fetches.all[i];
         }
     }
     return NULL;
@@ -259,30 +265,26 @@ bool fetch_arrived(struct henge_transfers *transfers, struct fetch *fetch) {
     }
     for (uint32_t i = 0; i < plan->candidates_count; i++) {
         struct store_peer *peer = candidate_peer(transfers, &plan->candidates[i]);
-        if (peer != NULL && peer->offer == plan->candidates[i].serial &&
+        if (peer != NULL && peer->source.serial == plan->candidates[i].serial &&
             has_received(fetch, &plan->candidates[i]) &&
-            !(ranges_add(&peer->taken, memory, plan->range) &&
-              ranges_add(&peer->fetched, memory, plan->range) &&
-              ranges_add(&peer->unreported, memory, plan->range) &&
-              ranges_remove(&peer->wanted, memory, plan->range) &&
-              ranges_remove(&peer->holds, memory, plan->range))) {
+            !(source_arrived(&peer->source, memory, plan->range) &&
+              peer_table_remove_holds(&transfers->peers, peer, plan->range))) {
             return false;
         }
     }
-    if (!plan->is_handoff && !(ranges_remove(&transfers->stalled, memory, plan->range) &&
-                               ranges_add(&transfers->had, memory, plan->range))) {
+    if (!plan->is_handoff && !holdings_fill(&transfers->holdings, plan->range)) {
         return false;
     }
-    transfers->had_grew |= !plan->is_handoff;
-    transfers->arrived_ns = transfers->now_ns;
-    transfers->idle_until_ns = 0;
-    if (transfers->stalled.count > 0 || !ranges_have(&transfers->had, plan->range)) {
-        retry_soon(transfers);
+    transfers->fetches.arrived_ns = transfers->now_ns;
+    schedule_wake(&transfers->schedule);
+    if (transfers->holdings.stalled.count > 0 ||
+        !ranges_have(&transfers->holdings.complete, plan->range)) {
+        inquiries_retry_soon(transfers);
     }
-    save_soon(transfers);
+    schedule_save_soon(&transfers->schedule, transfers->now_ns);
     if (transfers->disk.id != 0 && !plan->is_handoff &&
-        ranges_overlap(&transfers->owns[HENGE_RING_CURRENT], plan->range)) {
-        transfers->save_ns = 0; /* a restart keeps the range complete from now on */
+        ranges_overlap(&transfers->holdings.owns[HENGE_RING_CURRENT], plan->range)) {
+        schedule_save(&transfers->schedule); /* a restart keeps the range complete from now on */
     }
     fetch->id = 0;
     return true;
@@ -292,7 +294,7 @@ bool fetch_arrived(struct henge_transfers *transfers, struct fetch *fetch) {
 
 bool fetches_next_cancelled(struct henge_transfers *transfers, struct henge_transfer_event *event) {
     for (uint32_t i = 0; i < transfers->fetches_max; i++) {
-        struct fetch *fetch = &transfers->fetches[i];
+        struct fetch *fetch = &transfers->fetches.all[i];
         if (fetch->is_cancelled) {
             *event = event_of(HENGE_TRANSFER_CANCELLED, fetch);
             fetch->id = 0;
@@ -305,7 +307,7 @@ bool fetches_next_cancelled(struct henge_transfers *transfers, struct henge_tran
 
 static struct inquiry *find_ready(struct henge_transfers *transfers, bool is_degraded) {
     for (uint32_t i = 0; i < INQUIRIES_MAX; i++) {
-        struct inquiry *inquiry = &transfers->inquiries[i];
+        struct inquiry *inquiry = &transfers->inquiries.all[i];
         if (inquiry->state == INQUIRY_READY && inquiry->plan.is_degraded == is_degraded) {
             return inquiry;
         }
@@ -315,7 +317,7 @@ static struct inquiry *find_ready(struct henge_transfers *transfers, bool is_deg
 
 static bool is_inquiring(const struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < INQUIRIES_MAX; i++) {
-        if (transfers->inquiries[i].state == INQUIRY_OPEN) {
+        if (transfers->inquiries.all[i].state == INQUIRY_OPEN) {
             return true;
         }
     }
@@ -325,8 +327,8 @@ static bool is_inquiring(const struct henge_transfers *transfers) {
 /* The holders are served round-robin, which spreads the load. */
 static struct store_peer *find_offer(const struct henge_transfers *transfers, uint32_t *index_out) {
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        *index_out = (transfers->next_source + i) % transfers->peers.count;
-        if (transfers->peers.all[*index_out]->wanted.count > 0) {
+        *index_out = (transfers->fetches.next_source + i) % transfers->peers.count;
+        if (transfers->peers.all[*index_out]->source.wanted.count > 0) {
             return transfers->peers.all[*index_out];
         }
     }
@@ -337,14 +339,15 @@ static struct store_peer *find_offer(const struct henge_transfers *transfers, ui
 static bool plan_handoff(struct henge_transfers *transfers, struct store_peer *peer,
                          struct plan *plan) {
     struct owners owners = {.count = 0};
-    struct range range = peer->wanted.all[peer->wanted.count - 1];
-    owners_add(transfers, transfers->rings[HENGE_RING_CURRENT], 1, &range, &owners);
+    struct range range = peer->source.wanted.all[peer->source.wanted.count - 1];
+    owners_add(transfers, transfers->rings.of[HENGE_RING_CURRENT], 1, &range, &owners);
     *plan =
         (struct plan){.range = range, .is_handoff = true, .is_direct = true, .candidates_count = 1};
-    plan->candidates[0] = (struct candidate){
-        .id = peer->id, .serial = peer->offer, .lifetime = peer->lifetime, .flags = ANSWER_OWED};
-    return ranges_remove(&peer->wanted, &transfers->memory, range) &&
-           ranges_add(&peer->taken, &transfers->memory, range);
+    plan->candidates[0] = (struct candidate){.id = peer->id,
+                                             .serial = peer->source.serial,
+                                             .lifetime = peer->lifetime,
+                                             .flags = ANSWER_OWED};
+    return source_take(&peer->source, &transfers->memory, range);
 }
 
 /* Fills come first, because they restore redundancy. Degraded ones come last, because the
@@ -358,13 +361,12 @@ static bool take_plan(struct henge_transfers *transfers, bool is_last_place, str
         return false;
     }
     if (peer != NULL) {
-        transfers->next_source = index + 1;
+        transfers->fetches.next_source = index + 1;
         return plan_handoff(transfers, peer, plan);
     }
     inquiry = inquiry != NULL ? inquiry : find_ready(transfers, true);
     if (inquiry != NULL) {
-        *plan = inquiry->plan;
-        inquiry->state = INQUIRY_UNUSED;
+        *plan = inquiry_take_plan(inquiry);
     }
     return inquiry != NULL;
 }
@@ -377,13 +379,13 @@ static struct fetch *find_victim(struct henge_transfers *transfers) {
     bool is_filling = false;
     uint32_t index;
     for (uint32_t i = 0; i < transfers->fetches_max; i++) {
-        struct fetch *fetch = &transfers->fetches[i];
+        struct fetch *fetch = &transfers->fetches.all[i];
         degraded = fetch->plan.is_degraded ? fetch : degraded;
         is_filling |= !fetch->plan.is_handoff;
         handoff = handoff == NULL || fetch->id > handoff->id ? fetch : handoff;
     }
     const bool is_stuck =
-        !is_filling && transfers->now_ns - transfers->arrived_ns >= HANDOFFS_STUCK_NS;
+        !is_filling && transfers->now_ns - transfers->fetches.arrived_ns >= HANDOFFS_STUCK_NS;
     if (degraded == NULL && !is_stuck) {
         return NULL;
     }
@@ -407,12 +409,12 @@ bool fetches_next(struct henge_transfers *transfers, struct henge_transfer_event
         inquiries_open(transfers);
     }
     uint32_t free_places = 0;
-    for (uint32_t i = (uint32_t)(fetch - transfers->fetches);
+    for (uint32_t i = (uint32_t)(fetch - transfers->fetches.all);
          i < transfers->fetches_max && free_places < 2; i++) {
-        free_places += transfers->fetches[i].id == 0;
+        free_places += transfers->fetches.all[i].id == 0;
     }
     while (take_plan(transfers, free_places == 1, &plan)) {
-        *fetch = (struct fetch){.plan = plan, .id = ++transfers->last_id};
+        *fetch = (struct fetch){.plan = plan, .id = ++transfers->fetches.last_id};
         fetch_describe(transfers, fetch, event);
         if (!fetch->is_void) {
             return true;

@@ -13,11 +13,13 @@
  * Inquiries are cheap to repeat, so they are dropped whenever the owners or the holders change.
  * Running out of memory only delays them. */
 #include "base/min_max.h"
-#include "services/transfers/transfers_internal.h"
+#include "services/transfers/outgoing.h"
 
+#define ASK_NS (250 * NS_PER_MS)
 #define SILENT_NS (3 * NS_PER_S)
 /* How long a member that has just appeared gets to create its store. */
 #define STARTING_NS (1500 * NS_PER_MS)
+#define RETRY_SOON_NS (50 * NS_PER_MS)
 #define RETRY_FIRST_NS (100 * NS_PER_MS)
 #define RETRY_LAST_NS (10 * NS_PER_S)
 /* Degraded fills yield to other ranges when nothing has arrived for this long. */
@@ -30,16 +32,6 @@ struct store_peer *candidate_peer(const struct henge_transfers *transfers,
     struct store_peer *peer = peer_table_find(&transfers->peers, candidate->id);
     return peer != NULL && peer_is_readable(peer) && peer->lifetime == candidate->lifetime ? peer
                                                                                            : NULL;
-}
-
-void want_handoff(struct henge_transfers *transfers, struct store_peer *peer, struct range range) {
-    const struct ranges offered = {.all = &range, .count = 1};
-    struct range part = {0, 0};
-    for (uint64_t from = 0;
-         part.last != UINT64_MAX && ranges_find_difference(&offered, &peer->taken, from, &part);
-         from = part.last + 1) {
-        (void)ranges_add(&peer->wanted, &transfers->memory, part);
-    }
 }
 
 static void add_candidate(const struct henge_transfers *transfers, struct inquiry *inquiry,
@@ -82,7 +74,7 @@ static void add_outsiders(const struct henge_transfers *transfers, struct inquir
 static void find_candidates(const struct henge_transfers *transfers, struct inquiry *inquiry,
                             struct tally *tally) {
     struct owners *owners = &tally->owners;
-    const struct henge_ring *ring = transfers->rings[HENGE_RING_CURRENT];
+    const struct henge_ring *ring = transfers->rings.of[HENGE_RING_CURRENT];
     struct range range = inquiry->plan.range;
     struct owners successors = {.count = 0};
     owners_add(transfers, ring, transfers->replicas, &range, owners);
@@ -99,7 +91,7 @@ static void find_candidates(const struct henge_transfers *transfers, struct inqu
     for (uint32_t i = 0; i < successors.count; i++) {
         add_candidate(transfers, inquiry, successors.all[i]);
     }
-    if (inquiry->is_widened && transfers->has_outsiders) {
+    if (inquiry->is_widened && transfers->roster.has_outsiders) {
         add_outsiders(transfers, inquiry, false, tally);
         add_outsiders(transfers, inquiry, true, tally);
     }
@@ -116,7 +108,7 @@ static void count_candidate(const struct henge_transfers *transfers, struct cand
         candidate->state = CANDIDATE_ANSWERED;
     }
     if (candidate->state != CANDIDATE_ANSWERED) {
-        const uint64_t since_ns = peer_is_paired(peer) ? peer->asked_ns : peer->seen_ns;
+        const uint64_t since_ns = peer_is_paired(peer) ? peer->source.asked_ns : peer->seen_ns;
         const bool is_silent = since_ns != 0 && transfers->now_ns - since_ns >= SILENT_NS;
         const bool holds_nothing = peer->marker.is_clear && !peer_is_in_a_ring(peer);
         tally->blocker = is_silent && !holds_nothing ? peer : tally->blocker;
@@ -151,8 +143,9 @@ static bool awaits_handoffs(struct henge_transfers *transfers, const struct plan
         const struct candidate *candidate = &plan->candidates[i];
         struct store_peer *peer = candidate_peer(transfers, candidate);
         if (peer != NULL && (candidate->flags & (ANSWER_OWED | ANSWER_SHARED)) == ANSWER_OWED &&
-            candidate->serial == peer->offer && !ranges_have(&peer->fetched, plan->range)) {
-            want_handoff(transfers, peer, plan->range);
+            candidate->serial == peer->source.serial &&
+            !ranges_have(&peer->source.fetched, plan->range)) {
+            source_want(&peer->source, &transfers->memory, plan->range);
             awaits = true;
         }
     }
@@ -202,8 +195,8 @@ static void evaluate(struct henge_transfers *transfers, struct inquiry *inquiry)
     inquiry->plan.is_degraded =
         tally.blocker != NULL && (tally.complete == 0 || (has_few && transfers->replicas > 2));
     if (inquiry->plan.is_degraded) {
-        transfers->blocker = tally.blocker->id;
-        (void)ranges_add(&transfers->stalled, &transfers->memory, inquiry->plan.range);
+        transfers->inquiries.blocker = tally.blocker->id;
+        holdings_stall(&transfers->holdings, inquiry->plan.range);
     }
     inquiry->plan.has_quorum =
         transfers->disk.is_covered && tally.complete >= transfers->sources_needed;
@@ -229,83 +222,154 @@ static void evaluate(struct henge_transfers *transfers, struct inquiry *inquiry)
 /* Finds the next missing range whose hashes all have the same owners and holders. */
 static bool take_missing(struct henge_transfers *transfers, struct range *range) {
     struct owners owners = {.count = 0};
-    if (!ranges_find_difference(&transfers->owned, &transfers->begun, transfers->plan_from,
-                                range)) {
-        transfers->is_planned = true;
-        transfers->retry_ns = transfers->now_ns + transfers->retry_wait_ns;
+    if (!ranges_find_difference(&transfers->holdings.owned, &transfers->inquiries.begun,
+                                transfers->inquiries.plan_from, range)) {
+        transfers->inquiries.is_planned = true;
+        transfers->inquiries.retry_ns = transfers->now_ns + transfers->inquiries.retry_wait_ns;
         return false;
     }
-    owners_add(transfers, transfers->rings[HENGE_RING_CURRENT], 1, range, &owners);
+    owners_add(transfers, transfers->rings.of[HENGE_RING_CURRENT], 1, range, &owners);
     peer_table_cut(&transfers->peers, range);
-    transfers->plan_from = range->first;
-    return ranges_add(&transfers->begun, &transfers->memory, *range);
+    transfers->inquiries.plan_from = range->first;
+    return ranges_add(&transfers->inquiries.begun, &transfers->memory, *range);
 }
 
 void inquiries_open(struct henge_transfers *transfers) {
     uint32_t opened = 0;
     struct range range;
-    transfers->can_open = true;
-    for (uint32_t i = 0; i < INQUIRIES_MAX && transfers->may_fetch; i++) {
-        struct inquiry *inquiry = &transfers->inquiries[i];
+    transfers->inquiries.can_open = true;
+    for (uint32_t i = 0; i < INQUIRIES_MAX && transfers->progress.may_fetch; i++) {
+        struct inquiry *inquiry = &transfers->inquiries.all[i];
         while (inquiry->state == INQUIRY_UNUSED) {
-            if (transfers->is_planned || opened++ == OPENED_PER_CALL ||
+            if (transfers->inquiries.is_planned || opened++ == OPENED_PER_CALL ||
                 !take_missing(transfers, &range)) {
                 return;
             }
             *inquiry = (struct inquiry){
-                .plan.range = range, .state = INQUIRY_OPEN, .round = ++transfers->clock};
-            transfers->idle_until_ns = 0;
+                .plan.range = range, .state = INQUIRY_OPEN, .round = clock_advance(transfers)};
+            schedule_wake(&transfers->schedule);
             evaluate(transfers, inquiry);
         }
     }
-    transfers->can_open = false;
+    transfers->inquiries.can_open = false;
 }
 
 /* Starts over with everything that is neither complete nor being worked on. */
 static void retry(struct henge_transfers *transfers) {
     struct memory *memory = &transfers->memory;
-    ranges_clear(&transfers->begun, memory);
-    bool has_memory = ranges_unite(&transfers->begun, memory, &transfers->had);
+    ranges_clear(&transfers->inquiries.begun, memory);
+    bool has_memory =
+        ranges_unite(&transfers->inquiries.begun, memory, &transfers->holdings.complete);
     for (uint32_t i = 0; i < transfers->fetches_max; i++) {
-        const struct fetch *fetch = &transfers->fetches[i];
+        const struct fetch *fetch = &transfers->fetches.all[i];
         if (fetch->id != 0 && !fetch->is_cancelled && !fetch->plan.is_handoff) {
-            has_memory &= ranges_add(&transfers->begun, memory, fetch->plan.range);
+            has_memory &= ranges_add(&transfers->inquiries.begun, memory, fetch->plan.range);
         }
     }
     for (uint32_t i = 0; i < INQUIRIES_MAX; i++) {
-        if (transfers->inquiries[i].state != INQUIRY_UNUSED) {
-            has_memory &= ranges_add(&transfers->begun, memory, transfers->inquiries[i].plan.range);
+        if (transfers->inquiries.all[i].state != INQUIRY_UNUSED) {
+            has_memory &= ranges_add(&transfers->inquiries.begun, memory,
+                                     transfers->inquiries.all[i].plan.range);
         }
     }
-    transfers->plan_from = 0;
-    transfers->is_planned = !has_memory;
-    transfers->retry_ns = has_memory ? TIME_NEVER : transfers->now_ns + RETRY_FIRST_NS;
-    transfers->retry_wait_ns = min_of(transfers->retry_wait_ns * 2 + RETRY_FIRST_NS, RETRY_LAST_NS);
+    transfers->inquiries.plan_from = 0;
+    transfers->inquiries.is_planned = !has_memory;
+    transfers->inquiries.retry_ns = has_memory ? TIME_NEVER : transfers->now_ns + RETRY_FIRST_NS;
+    transfers->inquiries.retry_wait_ns =
+        min_of(transfers->inquiries.retry_wait_ns * 2 + RETRY_FIRST_NS, RETRY_LAST_NS);
 }
 
 void inquiries_step(struct henge_transfers *transfers) {
-    const bool is_stuck = transfers->now_ns - transfers->arrived_ns >= STUCK_NS;
+    const bool is_stuck = transfers->now_ns - transfers->fetches.arrived_ns >= STUCK_NS;
     struct range missing;
     for (uint32_t i = 0; i < INQUIRIES_MAX; i++) {
-        struct inquiry *inquiry = &transfers->inquiries[i];
-        if (transfers->must_replan ||
+        struct inquiry *inquiry = &transfers->inquiries.all[i];
+        if (schedule_has(&transfers->schedule, CHORE_REPLAN) ||
             (inquiry->state == INQUIRY_READY && inquiry->plan.is_degraded && is_stuck)) {
             inquiry->state = INQUIRY_UNUSED; /* until the next retry */
         } else if (inquiry->state == INQUIRY_OPEN) {
             evaluate(transfers, inquiry);
         }
     }
-    if (transfers->must_replan) {
-        transfers->retry_wait_ns = 0;
-        transfers->blocker = 0;
+    if (schedule_has(&transfers->schedule, CHORE_REPLAN)) {
+        transfers->inquiries.retry_wait_ns = 0;
+        transfers->inquiries.blocker = 0;
         retry(transfers);
-    } else if (transfers->is_planned && transfers->now_ns >= transfers->retry_ns) {
-        transfers->retry_ns = TIME_NEVER;
-        if (ranges_find_difference(&transfers->owned, &transfers->had, 0, &missing)) {
+    } else if (transfers->inquiries.is_planned &&
+               transfers->now_ns >= transfers->inquiries.retry_ns) {
+        transfers->inquiries.retry_ns = TIME_NEVER;
+        if (ranges_find_difference(&transfers->holdings.owned, &transfers->holdings.complete, 0,
+                                   &missing)) {
             retry(transfers);
         }
     }
     inquiries_open(transfers);
+}
+
+void inquiries_retry_soon(struct henge_transfers *transfers) {
+    struct inquiries *inquiries = &transfers->inquiries;
+    schedule_wake(&transfers->schedule);
+    inquiries->retry_wait_ns = 0;
+    inquiries->retry_ns = time_earlier(inquiries->retry_ns, transfers->now_ns + RETRY_SOON_NS);
+}
+
+struct plan inquiry_take_plan(struct inquiry *inquiry) {
+    inquiry->state = INQUIRY_UNUSED;
+    return inquiry->plan;
+}
+
+void inquiries_deinit(struct henge_transfers *transfers) {
+    ranges_clear(&transfers->inquiries.begun, &transfers->memory);
+}
+
+/* --- Questions --- */
+
+/* Sends the peer all questions for it, from the inquiry `first` on. */
+static void send_questions(struct henge_transfers *transfers, struct store_peer *peer,
+                           uint32_t first) {
+    struct message message;
+    message_start(&message, transfers, peer, STORE_ASK);
+    message.header.ask.round = transfers->clock;
+    for (uint32_t i = first; i < INQUIRIES_MAX; i++) {
+        struct inquiry *inquiry = &transfers->inquiries.all[i];
+        for (uint32_t k = 0; inquiry->state == INQUIRY_OPEN && k < inquiry->plan.candidates_count;
+             k++) {
+            struct candidate *candidate = &inquiry->plan.candidates[k];
+            if (candidate->id == peer->id && candidate->state == CANDIDATE_UNASKED) {
+                candidate->state = CANDIDATE_ASKED;
+                inquiry->ask_ns = transfers->now_ns + ASK_NS;
+                message_add_range(&message, inquiry->plan.range);
+            }
+        }
+    }
+    message_flush(&message);
+    source_asked(&peer->source, transfers->now_ns);
+}
+
+uint64_t inquiries_ask(struct henge_transfers *transfers) {
+    uint64_t next_ns = TIME_NEVER;
+    for (uint32_t i = 0; i < INQUIRIES_MAX; i++) {
+        struct inquiry *inquiry = &transfers->inquiries.all[i];
+        for (uint32_t k = 0;
+             inquiry->ask_ns <= transfers->now_ns && k < inquiry->plan.candidates_count; k++) {
+            if (inquiry->plan.candidates[k].state == CANDIDATE_ASKED) {
+                inquiry->plan.candidates[k].state = CANDIDATE_UNASKED;
+            }
+        }
+    }
+    for (uint32_t i = 0; i < INQUIRIES_MAX; i++) {
+        struct inquiry *inquiry = &transfers->inquiries.all[i];
+        for (uint32_t k = 0; inquiry->state == INQUIRY_OPEN && k < inquiry->plan.candidates_count;
+             k++) {
+            struct store_peer *peer = candidate_peer(transfers, &inquiry->plan.candidates[k]);
+            if (peer != NULL && peer_is_paired(peer) &&
+                inquiry->plan.candidates[k].state == CANDIDATE_UNASKED) {
+                send_questions(transfers, peer, i);
+            }
+            next_ns = transfers->now_ns + ASK_NS;
+        }
+    }
+    return next_ns;
 }
 
 /* --- Answers --- */
@@ -318,12 +382,7 @@ static bool take_holders(struct henge_transfers *transfers, const struct store_e
         if (peer == NULL) {
             return false;
         }
-        if (!peer->is_up && entry->holders[i].generation > peer->generation) {
-            peer->generation = entry->holders[i].generation;
-            peer->is_out = peer->marker.is_clear = false;
-            peer->had_store = true;
-            transfers->view_number = 0;
-        }
+        roster_take_holder(transfers, peer, entry->holders[i].generation);
         if (peer == transfers->self || peer->is_out || ranges_have(&peer->holds, range)) {
             continue;
         }
@@ -331,8 +390,8 @@ static bool take_holders(struct henge_transfers *transfers, const struct store_e
             return false;
         }
         if (!peer->is_up) {
-            transfers->missing_changed = true;
-            transfers->save_ns = 0;
+            schedule_add(&transfers->schedule, CHORE_LIST_MISSING);
+            schedule_save(&transfers->schedule);
         }
     }
     return true;
@@ -344,11 +403,11 @@ static void take_answer(struct henge_transfers *transfers, struct inquiry *inqui
     /* The answer covers only a prefix of the range, so the rest gets a separate inquiry. */
     if (entry->range.last < range->last) {
         const struct range rest = {entry->range.last + 1, range->last};
-        if (!ranges_remove(&transfers->begun, &transfers->memory, rest)) {
+        if (!ranges_remove(&transfers->inquiries.begun, &transfers->memory, rest)) {
             return;
         }
-        transfers->plan_from = min_of(transfers->plan_from, rest.first);
-        transfers->is_planned = false;
+        transfers->inquiries.plan_from = min_of(transfers->inquiries.plan_from, rest.first);
+        transfers->inquiries.is_planned = false;
         range->last = entry->range.last;
     }
     if (take_holders(transfers, entry, *range)) {
@@ -360,18 +419,18 @@ static void take_answer(struct henge_transfers *transfers, struct inquiry *inqui
 void inquiries_answer(struct henge_transfers *transfers, struct store_peer *peer,
                       const struct store_header *header, const struct store_entry *entry) {
     for (uint32_t i = 0; i < INQUIRIES_MAX; i++) {
-        struct inquiry *inquiry = &transfers->inquiries[i];
+        struct inquiry *inquiry = &transfers->inquiries.all[i];
         if (inquiry->state != INQUIRY_OPEN || inquiry->plan.range.first != entry->range.first ||
-            header->round < inquiry->round || (entry->flags & ANSWER_EARLY) != 0) {
+            header->answer.round < inquiry->round || (entry->flags & ANSWER_EARLY) != 0) {
             continue;
         }
         for (uint32_t k = 0; k < inquiry->plan.candidates_count; k++) {
             struct candidate *candidate = &inquiry->plan.candidates[k];
             if (candidate->id == peer->id && candidate->state == CANDIDATE_ASKED) {
-                candidate->serial = header->serial;
+                candidate->serial = header->answer.serial;
                 take_answer(transfers, inquiry, candidate, entry);
                 if (candidate->state == CANDIDATE_ANSWERED && (entry->flags & ANSWER_STORED) == 0) {
-                    (void)ranges_remove(&peer->holds, &transfers->memory, entry->range);
+                    (void)peer_table_remove_holds(&transfers->peers, peer, entry->range);
                 }
             }
         }

@@ -12,12 +12,10 @@ void message_start(struct message *message, struct henge_transfers *transfers,
                    const struct store_peer *peer, enum store_message_kind kind) {
     message->transfers = transfers;
     message->peer = peer;
-    message->header =
-        (struct store_header){.to = peer->marker.instance,
-                              .from = transfers->link->instance,
-                              .kind = (uint8_t)kind,
-                              .serial = kind == STORE_RECEIPT ? peer->offer : peer->serial,
-                              .round = transfers->clock};
+    message->header = (struct store_header){.to = peer->marker.instance,
+                                            .from = transfers->link->instance,
+                                            .kind = (uint8_t)kind,
+                                            .words = {peer->serial, transfers->clock}};
     message_rewind(message);
 }
 

@@ -17,6 +17,7 @@ struct message {
     uint8_t bytes[STORE_MESSAGE_BYTES_MAX];
 };
 
+/* The caller then sets the fields that this kind has in the header. */
 void message_start(struct message *message, struct henge_transfers *transfers,
                    const struct store_peer *peer, enum store_message_kind kind);
 void message_add(struct message *message, const struct store_entry *entry);

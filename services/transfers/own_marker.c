@@ -34,25 +34,26 @@ static struct outlook outlook_of(const struct henge_transfers *transfers) {
 static enum henge_status announce(struct henge_transfers *transfers, const struct marker *marker,
                                   uint64_t arrived) {
     char text[STORE_MARKER_BYTES];
-    struct store_call call = {
-        .operation = STORE_ANNOUNCE, .tally = transfers->tally, .marker = text, .arrived = arrived};
+    struct store_call call = {.operation = STORE_ANNOUNCE,
+                              .tally = transfers->saving.tally,
+                              .marker = text,
+                              .arrived = arrived};
     marker_write(marker, text);
     const enum henge_status status = store_call(transfers, &call);
     if (status == HENGE_OK) {
         if (marker->is_clear && !transfers->self->marker.is_clear) {
-            transfers->clear_ns = transfers->now_ns;
-            transfers->is_clear_known = false;
-            transfers->missing_ns = transfers->now_ns + CLEAR_SPREADS_NS;
+            release_announce_clear(&transfers->release, transfers->now_ns);
+            exchange_confirm_clear(transfers);
         }
-        transfers->self->marker = *marker;
-        transfers->arrived = arrived;
-        transfers->announced_ns = transfers->now_ns;
+        roster_own_marker(transfers, marker);
+        transfers->announced.arrived = arrived;
+        transfers->announced.at_ns = transfers->now_ns;
     }
     return status;
 }
 
 uint64_t own_marker_delay_ns(const struct henge_transfers *transfers) {
-    const size_t members = henge_ring_members_count(transfers->rings[HENGE_RING_NEXT]);
+    const size_t members = henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]);
     return members == 0 || transfers->self->state == HENGE_RING_JOINING
                ? 0
                : transfers->self->id % members * ANNOUNCE_NS;
@@ -71,12 +72,12 @@ static bool mark_disk(const struct henge_transfers *transfers, struct marker *ma
     marker->is_restored = disk->is_restored;
     marker->checks = disk->checks;
     /* A new record shows the witnesses that it has seen the ring change. */
-    if (has_next_ranges(transfers) &&
-        transfers->now_ns - transfers->changed_ns >= own_marker_delay_ns(transfers)) {
+    if (holdings_have_next(&transfers->holdings) &&
+        transfers->now_ns - transfers->rings.changed_ns >= own_marker_delay_ns(transfers)) {
         marker->moves = disk->moves % MARKER_MOVES;
     }
-    marker->is_tidy = transfers->tidy_ns != TIME_NEVER &&
-                      (before.is_tidy || transfers->now_ns - transfers->tidy_ns >=
+    marker->is_tidy = transfers->settling.tidy_ns != TIME_NEVER &&
+                      (before.is_tidy || transfers->now_ns - transfers->settling.tidy_ns >=
                                              TIDY_PAUSE_NS + own_marker_delay_ns(transfers));
     return marker->disk != before.disk || marker->standing != before.standing ||
            marker->is_covered != before.is_covered || marker->checks != before.checks ||
@@ -91,6 +92,7 @@ enum henge_status own_marker_begin(struct henge_transfers *transfers) {
                             .instance = link->instance,
                             .replicas = (uint8_t)transfers->replicas};
     (void)mark_disk(transfers, &marker);
+    transfers->announced.awaits_data = transfers->env->config->ring_await_data != 0;
     return announce(transfers, &marker, 0);
 }
 
@@ -98,28 +100,30 @@ enum henge_status own_marker_begin(struct henge_transfers *transfers) {
  * ring can change back, so a claim that has become false is withdrawn immediately. */
 static uint64_t choose(const struct henge_transfers *transfers, uint64_t announced, uint64_t next,
                        uint64_t changed_ns) {
-    if (!has_next_ranges(transfers)) {
+    if (!holdings_have_next(&transfers->holdings)) {
         return announced == next ? 0 : announced;
     }
     const bool is_due = transfers->now_ns - changed_ns >= own_marker_delay_ns(transfers);
-    return is_due && transfers->owns[HENGE_RING_NEXT].count > 0 ? next : announced;
+    return is_due && transfers->holdings.owns[HENGE_RING_NEXT].count > 0 ? next : announced;
 }
 
 /* Updates the marker's percent and blocker. Returns whether that alone is worth an announcement. */
 static bool mark_shortfall(const struct henge_transfers *transfers, struct shortfall shortfall,
                            struct marker *marker) {
     const struct marker before = *marker;
-    const size_t members = henge_ring_members_count(transfers->rings[HENGE_RING_NEXT]);
+    const size_t members = henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]);
     marker->percent = (uint8_t)(shortfall.percent - shortfall.percent % PROGRESS_STEP_PERCENT);
     marker->blocker = shortfall.blocker != NULL ? (uint32_t)shortfall.blocker->id : 0;
     if ((marker->percent == 100) == (before.percent == 100) && marker->blocker == before.blocker) {
-        return marker->percent != before.percent && transfers->now_ns - transfers->announced_ns >=
-                                                        PROGRESS_PAUSE_NS + members * ANNOUNCE_NS;
+        return marker->percent != before.percent &&
+               transfers->now_ns - transfers->announced.at_ns >=
+                   PROGRESS_PAUSE_NS + members * ANNOUNCE_NS;
     }
     /* A ring change affects many members together, so it is staggered if the digest reveals it. */
-    const bool is_hidden =
-        before.percent == 100 && (transfers->had.count == 0 || has_next_ranges(transfers));
-    return is_hidden || transfers->now_ns - transfers->changed_ns >= own_marker_delay_ns(transfers);
+    const bool is_hidden = before.percent == 100 && (transfers->holdings.complete.count == 0 ||
+                                                     holdings_have_next(&transfers->holdings));
+    return is_hidden ||
+           transfers->now_ns - transfers->rings.changed_ns >= own_marker_delay_ns(transfers);
 }
 
 bool own_marker_shows_majority(const struct henge_transfers *transfers) {
@@ -128,33 +132,33 @@ bool own_marker_shows_majority(const struct henge_transfers *transfers) {
 
 /* Updates the marker's `missing`. Returns whether that alone is worth an announcement. */
 static bool mark_majority(const struct henge_transfers *transfers, struct marker *marker) {
-    const uint32_t missing = min_of(transfers->holders_missing, MARKER_NO_MAJORITY - 1U);
+    const uint32_t missing = min_of(transfers->roster.holders_missing, MARKER_NO_MAJORITY - 1U);
     marker->missing = sees_majority(transfers) ? (uint8_t)missing : MARKER_NO_MAJORITY;
     /* The removal of a holder affects many members together. */
     return !own_marker_shows_majority(transfers) ||
            (marker->missing != transfers->self->marker.missing &&
-            transfers->now_ns - transfers->changed_ns >= own_marker_delay_ns(transfers));
+            transfers->now_ns - transfers->rings.changed_ns >= own_marker_delay_ns(transfers));
 }
 
 bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook) {
-    struct store_peer *self = transfers->self;
+    const struct store_peer *self = transfers->self;
     struct marker marker = self->marker;
-    uint64_t arrived = transfers->arrived;
+    uint64_t arrived = transfers->announced.arrived;
     marker.digest =
-        (uint32_t)choose(transfers, marker.digest, peer_digest(self), transfers->changed_ns);
-    if (!transfers->omits_arrived || transfers->has_legacy) {
+        (uint32_t)choose(transfers, marker.digest, peer_digest(self), transfers->rings.changed_ns);
+    if (!transfers->omits_arrived || transfers->roster.has_legacy) {
         arrived =
-            choose(transfers, arrived, henge_ring_fingerprint(transfers->rings[HENGE_RING_NEXT]),
-                   transfers->fingerprint_ns);
+            choose(transfers, arrived, henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT]),
+                   transfers->rings.fingerprint_ns);
     }
-    self->is_behind = marker.digest != peer_digest(self);
+    roster_own_digest(transfers, marker.digest);
     *outlook = outlook_of(transfers);
-    const bool has_handed_off = self->state != HENGE_RING_JOINING && outlook->has_next &&
-                                !outlook->is_in_debt &&
-                                (marker.is_clear || (!outlook->is_waiting && transfers->may_fetch));
-    marker.is_clear =
-        !self->is_in_ring[HENGE_RING_NEXT] && (has_handed_off || transfers->stored.count == 0);
-    marker.is_clear |= disk_is_withdrawing(transfers);
+    const bool has_handed_off =
+        self->state != HENGE_RING_JOINING && outlook->has_next && !outlook->is_in_debt &&
+        (marker.is_clear || (!outlook->is_waiting && transfers->progress.may_fetch));
+    marker.is_clear = !self->is_in_ring[HENGE_RING_NEXT] &&
+                      (has_handed_off || transfers->holdings.stored.count == 0);
+    marker.is_clear |= disk_is_withdrawing(&transfers->disk);
     const struct shortfall shortfall = shortfall_of(transfers);
     report_shortfall(transfers, shortfall);
     bool has_advertised = false;
@@ -162,19 +166,20 @@ bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook)
     const bool has_new_disk = mark_disk(transfers, &marker);
     if (mark_shortfall(transfers, shortfall, &marker) || has_new_majority || has_new_disk ||
         marker.digest != self->marker.digest || marker.is_clear != self->marker.is_clear ||
-        arrived != transfers->arrived) {
+        arrived != transfers->announced.arrived) {
         has_advertised = announce(transfers, &marker, arrived) == HENGE_OK;
     }
-    struct store_call call = {.operation = STORE_AWAIT_DATA,
-                              .awaits_data = self->state == HENGE_RING_JOINING &&
-                                             (outlook->is_waiting || disk_is_in_doubt(transfers) ||
-                                              (transfers->awaits_data && transfers->is_pending))};
+    struct store_call call = {
+        .operation = STORE_AWAIT_DATA,
+        .awaits_data = self->state == HENGE_RING_JOINING &&
+                       (outlook->is_waiting || disk_is_in_doubt(&transfers->disk) ||
+                        (transfers->announced.awaits_data && transfers->roster.is_pending))};
     /* A node that loses its place starts to wait by itself, even if there is nothing to fetch. */
-    const bool is_new = call.awaits_data != transfers->awaits_data;
+    const bool is_new = call.awaits_data != transfers->announced.awaits_data;
     const bool is_ready =
-        self->state == HENGE_RING_JOINING && !call.awaits_data && !transfers->is_pending;
+        self->state == HENGE_RING_JOINING && !call.awaits_data && !transfers->roster.is_pending;
     if ((is_new || is_ready) && store_call(transfers, &call) == HENGE_OK) {
-        transfers->awaits_data = call.awaits_data;
+        transfers->announced.awaits_data = call.awaits_data;
         has_advertised |= is_new;
     }
     return has_advertised;

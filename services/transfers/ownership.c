@@ -47,13 +47,15 @@ static bool note_move(struct henge_transfers *transfers, struct change *change,
     struct memory *memory = &transfers->memory;
     bool has_memory = ranges_add(&change->moved, memory, range);
     if (which == HENGE_RING_NEXT && transfers->disk.id != 0) {
-        has_memory &= ranges_add_part(&change->regrouped, memory, range, &transfers->owned);
+        has_memory &=
+            ranges_add_part(&change->regrouped, memory, range, &transfers->holdings.owned);
     }
     for (uint32_t i = 0; i < move->old_count; i++) {
         if ((move->lost >> i & 1) == 0) {
             continue;
         }
-        struct store_peer *peer = peer_in(transfers, transfers->rings[which], move->old_slots[i]);
+        struct store_peer *peer =
+            peer_in(transfers, transfers->rings.of[which], move->old_slots[i]);
         peer->digest_change[which] -= digest_of(range);
         has_memory &= which == HENGE_RING_NEXT || witness_move(transfers, peer, range, true);
         if (which == HENGE_RING_CURRENT && !peer->is_in_ring[HENGE_RING_NEXT]) {
@@ -91,9 +93,9 @@ static bool note_moves(struct henge_transfers *transfers, struct change *change,
     struct henge_ring_diff_cursor cursor;
     struct henge_ring_move move;
     bool has_memory =
-        ranges_unite(&change->owns[which], &transfers->memory, &transfers->owns[which]);
-    if (henge_ring_fingerprint(ring) == henge_ring_fingerprint(transfers->rings[which]) ||
-        henge_ring_diff_begin(transfers->rings[which], ring, transfers->replicas, &cursor) !=
+        ranges_unite(&change->owns[which], &transfers->memory, &transfers->holdings.owns[which]);
+    if (henge_ring_fingerprint(ring) == henge_ring_fingerprint(transfers->rings.of[which]) ||
+        henge_ring_diff_begin(transfers->rings.of[which], ring, transfers->replicas, &cursor) !=
             HENGE_OK) {
         return has_memory;
     }
@@ -115,7 +117,7 @@ static bool note_successors(struct henge_transfers *transfers, const void *unuse
     struct owners successors = {.count = 0};
     bool has_memory = true;
     (void)unused;
-    owners_add(transfers, transfers->rings[HENGE_RING_NEXT], transfers->replicas, piece,
+    owners_add(transfers, transfers->rings.of[HENGE_RING_NEXT], transfers->replicas, piece,
                &successors);
     for (uint32_t i = 0; i < successors.count; i++) {
         has_memory &= successors.all[i] == transfers->self || successors.all[i]->is_out ||
@@ -126,15 +128,9 @@ static bool note_successors(struct henge_transfers *transfers, const void *unuse
 
 /* A range that is not owned is neither complete nor being fetched. */
 static bool keep_owned(struct henge_transfers *transfers, const struct ranges *owned) {
-    struct memory *memory = &transfers->memory;
-    bool has_memory = ranges_intersect(&transfers->had, memory, owned) &&
-                      ranges_intersect(&transfers->stalled, memory, owned);
-    transfers->must_publish = true;
+    bool has_memory = holdings_keep_only(&transfers->holdings, owned);
     for (uint32_t i = 0; has_memory && i < transfers->peers.count; i++) {
-        struct store_peer *peer = transfers->peers.all[i];
-        has_memory = ranges_intersect(&peer->wanted, memory, owned) &&
-                     ranges_intersect(&peer->taken, memory, owned) &&
-                     ranges_intersect(&peer->fetched, memory, owned);
+        has_memory = source_keep_only(&transfers->peers.all[i]->source, &transfers->memory, owned);
     }
     return has_memory;
 }
@@ -145,12 +141,12 @@ static bool keep_owned(struct henge_transfers *transfers, const struct ranges *o
  * one, so that one does. */
 static bool drop_regrouped(struct henge_transfers *transfers, struct change *change) {
     struct memory *memory = &transfers->memory;
-    return ranges_subtract(&change->regrouped, memory, &transfers->owns[HENGE_RING_CURRENT]) &&
-           ranges_subtract(&change->joined, memory, &transfers->owns[HENGE_RING_NEXT]) &&
+    return ranges_subtract(&change->regrouped, memory,
+                           &transfers->holdings.owns[HENGE_RING_CURRENT]) &&
+           ranges_subtract(&change->joined, memory, &transfers->holdings.owns[HENGE_RING_NEXT]) &&
            ranges_intersect(&change->joined, memory, &change->owns[HENGE_RING_NEXT]) &&
            ranges_unite(&change->regrouped, memory, &change->joined) &&
-           ranges_unite(&transfers->outdated, memory, &change->regrouped) &&
-           ranges_subtract(&transfers->had, memory, &change->regrouped);
+           holdings_outdate(&transfers->holdings, &change->regrouped);
 }
 
 static bool prepare(struct henge_transfers *transfers, struct change *change, bool *has_moved_out) {
@@ -169,35 +165,43 @@ static bool prepare(struct henge_transfers *transfers, struct change *change, bo
     *has_moved_out = change->moved.count > 0;
     return ranges_unite(&change->owned, memory, &change->owns[0]) &&
            ranges_unite(&change->owned, memory, &change->owns[1]) &&
-           ranges_unite(&change->lost, memory, &transfers->owned) &&
+           ranges_unite(&change->lost, memory, &transfers->holdings.owned) &&
            ranges_subtract(&change->lost, memory, &change->owned) &&
-           ranges_intersect(&change->moved, memory, &transfers->stored) &&
+           ranges_intersect(&change->moved, memory, &transfers->holdings.stored) &&
            for_each_piece(transfers, &change->moved, owe_new_owners, rings) &&
            for_each_piece(transfers, &change->drained, note_successors, NULL) &&
            (MUTANT(DELETES_WITHOUT_EVIDENCE) ||
             for_each_piece(transfers, &change->lost, owe_all_owners, rings)) &&
            (change->lost.count == 0 || keep_owned(transfers, &change->owned)) &&
-           drop_regrouped(transfers, change) &&
-           (transfers->disk.standing == STANDING_CHECKING || /* see admit in admission.c */
-            ranges_subtract(&transfers->disk.claim, memory, &change->lost)) &&
-           ranges_unite(&transfers->stored, memory, &change->owned);
+           drop_regrouped(transfers, change) && disk_lose_ranges(&transfers->disk, &change->lost) &&
+           holdings_store(&transfers->holdings, &change->owned);
 }
 
-static void swap(struct ranges *one, struct ranges *other) {
-    const struct ranges kept = *one;
-    *one = *other;
-    *other = kept;
+/* Whatever was concluded under the previous owners must be concluded again. */
+static void start_over(struct henge_transfers *transfers, bool has_grown) {
+    transfers->rings.changed_ns = transfers->now_ns;
+    release_disturb(&transfers->release);
+    admission_restart_round(transfers);
+    retirement_abandon(transfers);
+    schedule_add(&transfers->schedule, CHORE_REPLAN | CHORE_FIND_UNCONTESTED | CHORE_LIST_MISSING);
+    if (has_grown) {
+        schedule_add(&transfers->schedule, CHORE_ASK_NEWCOMER);
+    }
+    if (MUTANT(REFETCHES_EVERYTHING)) {
+        schedule_add(&transfers->schedule, CHORE_DROP_COMPLETE);
+    }
+    schedule_save(&transfers->schedule);
 }
 
 static void commit(struct henge_transfers *transfers, struct change *change, bool has_moved) {
     const bool has_grown = henge_ring_members_count(change->rings->ring[HENGE_RING_NEXT]) >
-                           henge_ring_members_count(transfers->rings[HENGE_RING_NEXT]);
+                           henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]);
     if (henge_ring_fingerprint(change->rings->ring[HENGE_RING_NEXT]) !=
-        henge_ring_fingerprint(transfers->rings[HENGE_RING_NEXT])) {
-        transfers->fingerprint_ns = transfers->now_ns;
+        henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT])) {
+        transfers->rings.fingerprint_ns = transfers->now_ns;
     }
     if (transfers->self->digest_change[HENGE_RING_CURRENT] != 0) {
-        transfers->disk.moves++;
+        disk_note_move(&transfers->disk);
     }
     for (enum henge_ring_which which = 0; which <= HENGE_RING_NEXT; which++) {
         for (uint32_t i = 0; i < transfers->peers.count; i++) {
@@ -205,38 +209,31 @@ static void commit(struct henge_transfers *transfers, struct change *change, boo
             peer->digest[which] += peer->digest_change[which];
             peer->is_in_ring[which] = false;
         }
-        transfers->rings[which] = change->rings->ring[which];
-        (void)visit_members(transfers, transfers->rings[which], &which); /* they all exist */
-        swap(&transfers->owns[which], &change->owns[which]);
+        transfers->rings.of[which] = change->rings->ring[which];
+        (void)visit_members(transfers, transfers->rings.of[which], &which); /* they all exist */
     }
-    swap(&transfers->owned, &change->owned);
-    transfers->is_departing &= !transfers->self->is_in_ring[HENGE_RING_NEXT];
+    holdings_adopt(&transfers->holdings, change->owns, &change->owned);
+    roster_rings_changed(transfers);
     if (change->lost.count > 0 || (has_moved && transfers->disk.id != 0)) {
-        transfers->is_quiesced = false;
-        transfers->released_view = 0;
+        release_outdate_views(&transfers->release);
     }
     /* Members of weight 0 change the fingerprint, but move nothing and so delay nothing. */
     if (has_moved) {
-        transfers->has_newcomer |= has_grown;
-        transfers->changed_ns = transfers->now_ns;
-        transfers->settled_ns = TIME_NEVER;
-        transfers->disk.round = transfers->retirement.round = 0;
-        transfers->must_replan = transfers->has_new_debts = transfers->missing_changed = true;
-        transfers->has_missed_writes |= MUTANT(REFETCHES_EVERYTHING);
-        transfers->save_ns = 0;
+        start_over(transfers, has_grown);
     }
-    transfers->must_publish = true;
-    transfers->view_number = 0;
 }
 
-bool ownership_change(struct henge_transfers *transfers, const struct store_rings *rings) {
+/* Moves on to the next pair of rings. After a failure, call it again with the same pair. */
+static bool change_rings(struct henge_transfers *transfers, const struct store_rings *rings) {
     struct change change = {.rings = rings};
     bool has_moved = false;
-    transfers->has_missed_writes |= rings->follows_gap;
+    if (rings->follows_gap) {
+        schedule_add(&transfers->schedule, CHORE_DROP_COMPLETE);
+    }
     for (uint32_t i = 0; rings->follows_gap && i < transfers->peers.count; i++) {
         witness_abstain(transfers, transfers->peers.all[i]);
     }
-    const bool is_unknown = transfers->is_content_unknown || rings->follows_gap;
+    const bool is_unknown = transfers->holdings.content == CONTENT_UNKNOWN || rings->follows_gap;
     const bool has_memory = (!is_unknown || (visit_members(transfers, rings->ring[0], NULL) &&
                                              visit_members(transfers, rings->ring[1], NULL) &&
                                              debts_assume_the_worst(transfers))) &&
@@ -250,4 +247,50 @@ bool ownership_change(struct henge_transfers *transfers, const struct store_ring
         ranges_clear(sets[i], &transfers->memory);
     }
     return has_memory;
+}
+
+bool ownership_init(struct henge_transfers *transfers) {
+    struct rings *rings = &transfers->rings;
+    const struct henge_ring_parameters parameters = {.size_bytes = sizeof(parameters),
+                                                     .allocator = &transfers->memory.allocator};
+    if (henge_ring_build(&parameters, NULL, 0, &rings->start[HENGE_RING_CURRENT]) != HENGE_OK) {
+        return false;
+    }
+    rings->of[HENGE_RING_CURRENT] = rings->of[HENGE_RING_NEXT] = rings->start[HENGE_RING_CURRENT];
+    return true;
+}
+
+static void replace_start(struct rings *rings, struct henge_ring *current,
+                          struct henge_ring *next) {
+    henge_ring_destroy(rings->start[HENGE_RING_CURRENT]);
+    henge_ring_destroy(rings->start[HENGE_RING_NEXT]);
+    rings->start[HENGE_RING_CURRENT] = current;
+    rings->start[HENGE_RING_NEXT] = next;
+}
+
+void ownership_deinit(struct henge_transfers *transfers) {
+    replace_start(&transfers->rings, NULL, NULL);
+}
+
+bool ownership_restore(struct henge_transfers *transfers, struct henge_ring *current,
+                       struct henge_ring *next) {
+    const struct store_rings rings = {.ring = {current, next != NULL ? next : current}};
+    if (!change_rings(transfers, &rings)) {
+        return false;
+    }
+    replace_start(&transfers->rings, current, next);
+    return true;
+}
+
+bool ownership_take(struct henge_transfers *transfers, const struct store_rings *rings,
+                    bool is_new) {
+    if (is_new && !change_rings(transfers, rings)) {
+        return false;
+    }
+    replace_start(&transfers->rings, NULL, NULL);
+    fetches_check_owned(transfers);
+    fetches_cancel_fills(transfers, &transfers->holdings.outdated);
+    holdings_outdated_fills_cancelled(&transfers->holdings);
+    transfers->rings.number = rings->number;
+    return true;
 }

@@ -48,6 +48,15 @@ bool peer_table_add_holds(struct peer_table *peers, struct store_peer *peer, str
     return ranges_add(&peer->holds, peers->memory, range);
 }
 
+bool peer_table_remove_holds(struct peer_table *peers, struct store_peer *peer,
+                             struct range range) {
+    return ranges_remove(&peer->holds, peers->memory, range);
+}
+
+void peer_table_clear_holds(struct peer_table *peers, struct store_peer *peer) {
+    ranges_clear(&peer->holds, peers->memory);
+}
+
 void peer_table_prune_holders(struct peer_table *peers) {
     for (struct store_peer **place = &peers->holders; *place != NULL;) {
         if ((*place)->holds.count == 0) {
@@ -97,26 +106,19 @@ const struct store_peer *holder_walk_next(struct holder_walk *walk) {
     return NULL;
 }
 
-void peer_forget_offers(struct store_peer *peer, struct memory *memory) {
-    ranges_clear(&peer->wanted, memory);
-    ranges_clear(&peer->taken, memory);
-    ranges_clear(&peer->fetched, memory);
-    ranges_clear(&peer->unreported, memory);
-}
-
 void peer_table_remove(struct peer_table *peers, uint32_t index) {
     struct store_peer *peer = peers->all[index];
     peers->all[index] = peers->all[--peers->count];
     *map_find(&peers->by_id, peers->all[index]->id) = index;
     (void)map_remove(&peers->by_id, peer->id);
-    peer_forget_offers(peer, peers->memory);
+    source_forget_offers(&peer->source, peers->memory);
     ranges_clear(&peer->holds, peers->memory);
     if (peer->is_listed_holder) {
         peer_table_prune_holders(peers);
     }
     ranges_clear(&peer->debt, peers->memory);
     ranges_clear(&peer->disk.lapsed, peers->memory);
-    ranges_clear(&peer->disk.doubts, peers->memory);
+    ranges_clear(&peer->testimony.doubts, peers->memory);
     memory_release(peers->memory, peer->requested, sizeof(*peer->requested), HENGE_MEMORY_CORE);
     memory_release(peers->memory, peer, sizeof(*peer), HENGE_MEMORY_CORE);
 }

@@ -8,7 +8,7 @@
 #include "henge/ring.h"
 #include "services/transfers/disk.h"
 #include "services/transfers/marker.h"
-#include "services/transfers/ranges.h"
+#include "services/transfers/source.h"
 
 /* The last answer of a member whose markers are unlisted (marker.h). */
 struct requested_markers {
@@ -21,7 +21,7 @@ struct store_peer {
     uint64_t id; /* hash of the name */
     char name[HENGE_NAME_BYTES];
 
-    /* These fields come from the view. */
+    /* roster.c: these fields come from the view. */
     uint64_t generation;      /* 0: never seen, as for a name that is only in an installed ring */
     struct marker marker;     /* of the store that pairs with this one; instance 0: none */
     uint32_t instance;        /* the last one that was not 0 in this generation */
@@ -38,37 +38,35 @@ struct store_peer {
     bool is_out;    /* evicted, or gone after a handoff: it holds nothing */
     bool is_behind; /* it is in the next ring and does not have all its data for it */
 
-    /* These fields are used if its markers are unlisted. */
+    /* roster.c: these fields are used if its markers are unlisted. */
     struct requested_markers *requested;  /* NULL: it has never answered */
     bool lacks_markers;                   /* those of its current record have not been received */
     uint64_t request_ns, request_wait_ns; /* when to ask for them, and the backoff after that */
 
-    /* These fields come from the rings, and are indexed by enum henge_ring_which. A digest
-     * identifies the set of owned ranges. */
+    /* ownership.c: these fields come from the rings, and are indexed by enum henge_ring_which. A
+     * digest identifies the set of owned ranges. */
     bool is_in_ring[2];
     uint64_t digest[2], digest_change[2];
 
-    /* The peer's state as a holder. */
-    /* Ranges that it does not own, but for which it may have writes that no owner has. */
+    /* peer_table.c: ranges that it does not own, but for which it may have writes that no owner
+     * has. */
     struct ranges holds;
     struct store_peer *next_holder; /* see struct peer_table */
     bool is_listed_holder;
-    uint64_t asked_ns;    /* when the unanswered query was sent, or 0 */
-    uint64_t offer;       /* the serial of its offers, to which the next four sets belong */
-    struct ranges wanted; /* to be fetched from it alone */
-    struct ranges taken;  /* being fetched, or fetched */
-    struct ranges fetched;
-    struct ranges unreported; /* fetched, and a receipt is due */
-    uint64_t offered_ns;
 
-    /* The peer's state as an owner. */
+    struct source source;
+
+    /* debts.c: the peer's state as an owner. */
     struct ranges debt; /* ranges that it has yet to fetch from this store */
     bool is_owed_all;   /* `debt` must be extended to everything stored here that it owns */
     uint64_t serial;    /* rises with every new debt, which invalidates earlier receipts */
     uint64_t offer_ns, offer_wait_ns; /* when to send the next offer, and the backoff after it */
     uint64_t offer_from;              /* the hash at which that offer starts */
 
-    struct peer_disk disk; /* used with has_quorum_writes */
+    /* These fields are used with has_quorum_writes. */
+    struct peer_disk disk;
+    struct testimony testimony;
+    uint64_t confirmed_round; /* retirement.c: the last attempt that it has confirmed */
 };
 
 struct peer_table {
@@ -90,6 +88,9 @@ void peer_table_remove(struct peer_table *peers, uint32_t index);
 /* Adds the range to `holds`, and the peer to the list of holders. Returns false if out of
  * memory. */
 bool peer_table_add_holds(struct peer_table *peers, struct store_peer *peer, struct range range);
+/* The peer has handed off the range, or has nothing in it. Returns false if out of memory. */
+bool peer_table_remove_holds(struct peer_table *peers, struct store_peer *peer, struct range range);
+void peer_table_clear_holds(struct peer_table *peers, struct store_peer *peer);
 /* Takes the peers that hold nothing off the list of holders. */
 void peer_table_prune_holders(struct peer_table *peers);
 /* Shortens the range until all of its hashes have the same holders. */
@@ -116,9 +117,6 @@ struct holder_walk holder_walk_of(const struct peer_table *peers, const struct o
                                   struct range range);
 /* Returns NULL at the end. */
 const struct store_peer *holder_walk_next(struct holder_walk *walk);
-
-/* Drops the peer's offers, and the progress made on them. */
-void peer_forget_offers(struct store_peer *peer, struct memory *memory);
 
 static inline bool peer_is_in_a_ring(const struct store_peer *peer) {
     return peer->is_in_ring[HENGE_RING_CURRENT] || peer->is_in_ring[HENGE_RING_NEXT];

@@ -9,8 +9,6 @@
 /* An event can come before the view that shows the change. */
 #define RECHECK_SOON_NS (20 * NS_PER_MS)
 #define RECHECK_NS (1 * NS_PER_S)
-/* Time for the application to carry out a DELETE before the state file forgets the range. */
-#define DELETING_NS (10 * NS_PER_S)
 
 /* --- Input --- */
 
@@ -22,24 +20,17 @@ bool progress_is_up_to_date(struct henge_transfers *transfers) {
     /* Acquire: pairs with record_rings (core/roles/store_link.c). */
     return atomic_load_explicit(&transfers->link->recorded_view, memory_order_acquire) >= number &&
            !atomic_load_explicit(&transfers->link->has_input, memory_order_relaxed) &&
-           number == transfers->view_number;
+           number == transfers->schedule.scanned_view;
 }
 
 static bool take_rings(struct henge_transfers *transfers, const struct store_call *input,
                        uint32_t *released_out) {
     for (uint32_t i = 0; i < input->rings_count; i++) {
         /* The first pair is the one in use, except at the start. */
-        if ((i > 0 || transfers->start_ring != NULL) &&
-            !ownership_change(transfers, &input->rings[i])) {
+        if (!ownership_take(transfers, &input->rings[i],
+                            i > 0 || !ownership_has_begun(transfers))) {
             return false;
         }
-        henge_ring_destroy(transfers->start_ring);
-        henge_ring_destroy(transfers->start_next);
-        transfers->start_ring = transfers->start_next = NULL;
-        fetches_check_owned(transfers);
-        fetches_cancel_fills(transfers, &transfers->outdated);
-        ranges_clear(&transfers->outdated, &transfers->memory);
-        transfers->rings_taken = input->rings[i].number;
         *released_out = i;
     }
     return true;
@@ -57,37 +48,41 @@ static bool take_members(struct henge_transfers *transfers, const struct store_c
     }
     henge_reader_begin(transfers->reader, &view);
     const bool has_memory =
-        henge_view_number(view) == transfers->view_number || roster_scan(transfers, view);
+        henge_view_number(view) == transfers->schedule.scanned_view || roster_scan(transfers, view);
     henge_reader_end(transfers->reader);
     return has_memory;
 }
 
 static void react(struct henge_transfers *transfers) {
-    if (transfers->disk.was_absent) {
+    struct schedule *schedule = &transfers->schedule;
+    struct release *release = &transfers->release;
+    if (schedule_has(schedule, CHORE_DOUBT_DISK)) {
         admission_doubt(transfers);
     }
-    if (transfers->has_missed_writes) {
-        ranges_clear(&transfers->disk.claim, &transfers->memory);
+    if (schedule_has(schedule, CHORE_DROP_COMPLETE)) {
+        disk_drop_claim(&transfers->disk);
     }
-    transfers->has_missed_writes |= transfers->disk.was_absent;
-    if (transfers->has_missed_writes) {
-        ranges_clear(&transfers->had, &transfers->memory);
-        transfers->must_publish = transfers->must_replan = transfers->has_new_debts = true;
+    if (schedule_has(schedule, CHORE_DOUBT_DISK | CHORE_DROP_COMPLETE)) {
+        schedule_add(schedule, CHORE_DROP_COMPLETE); /* which cancels the fills */
+        holdings_miss_writes(&transfers->holdings);
     }
-    transfers->must_replan |= transfers->has_newcomer;
-    if (transfers->must_replan) {
+    if (schedule_has(schedule, CHORE_ASK_NEWCOMER)) {
+        schedule_add(schedule, CHORE_REPLAN);
+    }
+    if (schedule_has(schedule, CHORE_REPLAN)) {
         fetches_check_sources(transfers);
     }
-    transfers->has_missed_writes = transfers->has_newcomer = transfers->disk.was_absent = false;
-    if (!transfers->is_quiesced && transfers->released_view != 0) {
-        transfers->is_quiesced =
-            henge_node_await_readers(transfers->node, transfers->released_view, 0) == HENGE_OK;
+    schedule_done(schedule, CHORE_DOUBT_DISK | CHORE_DROP_COMPLETE | CHORE_ASK_NEWCOMER);
+    if (!release->is_quiesced && release->view != 0 &&
+        henge_node_await_readers(transfers->node, release->view, 0) == HENGE_OK) {
+        release_quiesce(release);
     }
 }
 
 static bool may_fetch(const struct henge_transfers *transfers) {
-    return !transfers->is_pending && !disk_is_in_doubt(transfers) && !transfers->disk.must_delete &&
-           transfers->now_ns - transfers->changed_ns >= transfers->settle_ns;
+    return !transfers->roster.is_pending && !disk_is_in_doubt(&transfers->disk) &&
+           !transfers->disk.must_delete &&
+           transfers->now_ns - transfers->rings.changed_ns >= transfers->settle_ns;
 }
 
 /* Process changes before datagrams, so that a receipt never cancels a debt that arose after it. */
@@ -95,29 +90,32 @@ static enum henge_status take_input(struct henge_transfers *transfers, uint32_t 
     struct memory *memory = transfers->env->memory;
     struct store_call input = {.operation = STORE_TAKE, .unlisted = &transfers->unlisted};
     if (atomic_load_explicit(&transfers->link->has_input, memory_order_relaxed) ||
-        transfers->must_retake) {
+        transfers->progress.must_retake) {
         const enum henge_status status = store_call(transfers, &input);
         if (status != HENGE_OK) {
             return status;
         }
         if (transfers->unlisted.count > 0) {
-            transfers->view_number = 0; /* the node's stores may have changed */
+            schedule_scan(&transfers->schedule); /* the node's stores may have changed */
         }
     }
     bool has_memory = take_rings(transfers, &input, released_out);
     has_memory &= take_members(transfers, &input);
     /* The notice of an absence can come after the majority is back, which would be too late. */
-    transfers->disk.was_absent |= input.has_lost_majority && transfers->disk.is_covered;
+    if (input.has_lost_majority && transfers->disk.is_covered) {
+        schedule_add(&transfers->schedule, CHORE_DOUBT_DISK);
+    }
     react(transfers);
     has_memory = has_memory && debts_step(transfers);
-    transfers->may_fetch = has_memory && may_fetch(transfers); /* the answers depend on it */
+    transfers->progress.may_fetch =
+        has_memory && may_fetch(transfers); /* the answers depend on it */
     for (const struct store_note *note = input.datagrams.first; has_memory && note != NULL;
          note = note->next) {
         exchange_receive(transfers, note);
     }
     store_notes_clear(&input.changes, memory);
     store_notes_clear(&input.datagrams, memory);
-    transfers->must_retake = !has_memory;
+    transfers->progress.must_retake = !has_memory;
     return has_memory ? HENGE_OK : HENGE_NO_MEMORY;
 }
 
@@ -140,15 +138,17 @@ static void list_missing(struct henge_transfers *transfers, struct store_call *o
         }
     }
     output->has_absent = output->absent_count == count;
-    transfers->missing_changed = !output->has_absent;
+    if (output->has_absent) {
+        schedule_done(&transfers->schedule, CHORE_LIST_MISSING);
+    }
 }
 
 static void give_output(struct henge_transfers *transfers, uint32_t rings_released) {
     struct store_call output = {.operation = STORE_GIVE,
                                 .rings_released = rings_released,
                                 .outgoing = &transfers->outgoing,
-                                .retired = transfers->retired};
-    if (transfers->missing_changed) {
+                                .retired = transfers->published.retired};
+    if (schedule_has(&transfers->schedule, CHORE_LIST_MISSING)) {
         list_missing(transfers, &output);
     }
     if (rings_released == 0 && transfers->outgoing.count == 0 && output.retired == NULL &&
@@ -159,7 +159,7 @@ static void give_output(struct henge_transfers *transfers, uint32_t rings_releas
         memory_release(transfers->env->memory, output.absent,
                        output.absent_count * sizeof(uint64_t), HENGE_MEMORY_CORE);
     }
-    transfers->retired = output.retired;
+    complete_hand_over(transfers, output.retired);
 }
 
 /* --- Progress --- */
@@ -168,66 +168,56 @@ static void give_output(struct henge_transfers *transfers, uint32_t rings_releas
 static void forget_former_owners(struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         struct store_peer *peer = transfers->peers.all[i];
-        if (peer->is_up && peer->holds.count > 0 && peer->wanted.count == 0) {
-            ranges_clear(&peer->holds, &transfers->memory);
-            transfers->view_number = 0;
-            save_soon(transfers);
+        if (peer->is_up && peer->holds.count > 0 && peer->source.wanted.count == 0) {
+            peer_table_clear_holds(&transfers->peers, peer);
+            schedule_scan(&transfers->schedule);
+            schedule_save_soon(&transfers->schedule, transfers->now_ns);
         }
     }
 }
 
 static void decide(struct henge_transfers *transfers, const struct outlook *outlook) {
     const struct store_peer *self = transfers->self;
-    const uint64_t now_ns = transfers->now_ns;
+    const bool is_steady = outlook->is_steady && !transfers->roster.is_pending;
     /* While the application holds too many views, a restart of an owner goes unnoticed. */
     const uint64_t views_delayed = counter_get(transfers->env->gossip.views_delayed);
-    const bool is_informed =
-        self->is_up && !disk_is_in_doubt(transfers) && views_delayed == transfers->views_delayed;
-    transfers->views_delayed = views_delayed;
-    const bool is_settled = is_informed && self->state == HENGE_RING_ACTIVE && outlook->is_steady &&
-                            outlook->has_next && !outlook->is_moving && !transfers->is_pending &&
-                            !transfers->has_legacy;
+    const struct release_facts facts = {
+        .is_informed = self->is_up && !disk_is_in_doubt(&transfers->disk) &&
+                       views_delayed == transfers->progress.views_delayed,
+        .is_calm = self->state == HENGE_RING_ACTIVE && is_steady && outlook->has_next &&
+                   !outlook->is_moving,
+        .is_waiting = outlook->is_waiting,
+        .has_surplus = holdings_have_surplus(&transfers->holdings),
+        .is_draining = self->state == HENGE_RING_DRAINING,
+        .has_handed_off =
+            self->marker.is_clear && outlook->has_next && transfers->progress.may_fetch,
+        .has_legacy = transfers->roster.has_legacy};
+    transfers->progress.views_delayed = views_delayed;
     /* For the conversion to a managed topology (core/roles/topology_link.h). */
     atomic_store_explicit(&transfers->link->is_settled,
-                          outlook->is_steady && !outlook->is_waiting && !transfers->is_pending &&
-                              has_next_ranges(transfers),
+                          is_steady && !outlook->is_waiting &&
+                              holdings_have_next(&transfers->holdings),
                           memory_order_relaxed);
-    transfers->settled_ns = is_settled ? time_earlier(transfers->settled_ns, now_ns) : TIME_NEVER;
-    const bool is_kept_long_enough =
-        is_settled && !outlook->is_waiting && now_ns - transfers->settled_ns >= transfers->keep_ns;
-    transfers->may_delete = is_kept_long_enough && transfers->is_quiesced && has_surplus(transfers);
-    if (is_kept_long_enough) {
+    if (release_decide(&transfers->release, &facts, transfers->now_ns)) {
         forget_former_owners(transfers);
     }
-    transfers->clear_ns = is_informed ? transfers->clear_ns : now_ns;
-    const bool is_drained = self->marker.is_clear &&
-                            (transfers->is_clear_known || transfers->has_legacy) &&
-                            !outlook->is_waiting && outlook->has_next && transfers->may_fetch &&
-                            now_ns - transfers->clear_ns >= CLEAR_SPREADS_NS;
-    if (self->state != HENGE_RING_DRAINING) {
-        transfers->drain = DRAIN_NONE;
-    } else if (transfers->drain != DRAIN_REPORTED) {
-        transfers->drain = is_drained ? DRAIN_DONE : DRAIN_NONE;
-    }
-    if (transfers->deleted.count > 0 && now_ns - transfers->deleted_ns >= DELETING_NS) {
-        ranges_clear(&transfers->deleted, &transfers->memory);
-        transfers->save_ns = 0;
-    }
+    holdings_expire_deleted(&transfers->holdings, transfers->now_ns);
 }
 
 /* Returns the earliest future deadline. */
 static uint64_t next_time(const struct henge_transfers *transfers, bool is_soon) {
     const uint64_t now_ns = transfers->now_ns;
-    const uint64_t times[] = {transfers->changed_ns + transfers->settle_ns,
-                              transfers->changed_ns + own_marker_delay_ns(transfers),
-                              transfers->fingerprint_ns + own_marker_delay_ns(transfers),
-                              transfers->clear_ns + CLEAR_SPREADS_NS,
-                              transfers->retry_ns,
-                              transfers->settled_ns == TIME_NEVER
+    const uint64_t times[] = {transfers->rings.changed_ns + transfers->settle_ns,
+                              transfers->rings.changed_ns + own_marker_delay_ns(transfers),
+                              transfers->rings.fingerprint_ns + own_marker_delay_ns(transfers),
+                              transfers->release.clear_ns + CLEAR_SPREADS_NS,
+                              transfers->inquiries.retry_ns,
+                              transfers->release.calm_ns == TIME_NEVER
                                   ? TIME_NEVER
-                                  : transfers->settled_ns + transfers->keep_ns};
-    is_soon |= transfers->is_pending || !transfers->is_quiesced || transfers->had_grew ||
-               transfers->view_number == 0;
+                                  : transfers->release.calm_ns + transfers->release.keep_ns};
+    is_soon |= transfers->roster.is_pending || !transfers->release.is_quiesced ||
+               schedule_has(&transfers->schedule, CHORE_PUBLISH_SOON) ||
+               transfers->schedule.scanned_view == 0;
     uint64_t next_ns = now_ns + (is_soon ? RECHECK_SOON_NS : RECHECK_NS);
     for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
         next_ns = times[i] > now_ns ? time_earlier(next_ns, times[i]) : next_ns;
@@ -244,7 +234,8 @@ static enum henge_status read_events(struct henge_transfers *transfers, bool *ha
         *had_any_out = true;
         if (event.type == HENGE_MEMBER_SUSPECTED || event.type == HENGE_MEMBER_RECOVERED ||
             event.type == HENGE_RESYNC) {
-            transfers->view_number = 0; /* a suspicion changes the view without a new number */
+            schedule_scan(
+                &transfers->schedule); /* a suspicion changes the view without a new number */
         }
     }
     return status;
@@ -255,13 +246,10 @@ static uint64_t disks_step(struct henge_transfers *transfers) {
     witness_step(transfers);
     const uint64_t next_ns = admission_step(transfers);
     retirement_step(transfers);
-    transfers->tidy_ns = settled_is_tidy(transfers)
-                             ? time_earlier(transfers->tidy_ns, transfers->now_ns)
-                             : TIME_NEVER;
     settled_step(transfers);
     /* The witnesses rely on the marker, so it must not get ahead of the file. */
     state_file_step(transfers);
-    return transfers->disk.was_absent || transfers->disk.must_delete
+    return schedule_has(&transfers->schedule, CHORE_DOUBT_DISK) || transfers->disk.must_delete
                ? transfers->now_ns + RECHECK_SOON_NS
                : next_ns;
 }
@@ -269,19 +257,20 @@ static uint64_t disks_step(struct henge_transfers *transfers) {
 static uint64_t step(struct henge_transfers *transfers, bool is_soon) {
     struct outlook outlook;
     const uint64_t disk_ns = transfers->disk.id != 0 ? disks_step(transfers) : TIME_NEVER;
-    transfers->may_fetch = may_fetch(transfers);
-    if (transfers->must_replan) {
+    transfers->progress.may_fetch = may_fetch(transfers);
+    if (schedule_has(&transfers->schedule, CHORE_REPLAN)) {
         fetches_check_sources(transfers); /* a datagram has reported an eviction */
     }
     inquiries_step(transfers);
-    transfers->must_replan = false;
-    transfers->may_have_work = true;
+    schedule_done(&transfers->schedule, CHORE_REPLAN);
+    schedule_add(&transfers->schedule, CHORE_FIND_FETCH);
     complete_publish(transfers);
     const uint64_t exchange_ns = exchange_step(transfers);
     is_soon |= own_marker_step(transfers, &outlook);
     decide(transfers, &outlook);
     report_step(transfers);
-    is_soon |= transfers->may_fetch && !transfers->is_planned && transfers->can_open;
+    is_soon |= transfers->progress.may_fetch && !transfers->inquiries.is_planned &&
+               transfers->inquiries.can_open;
     return time_earlier(time_earlier(exchange_ns, disk_ns), next_time(transfers, is_soon));
 }
 
@@ -294,12 +283,15 @@ enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64
     }
     transfers->now_ns = now_ns > transfers->now_ns ? now_ns : transfers->now_ns;
     roster_publish_majority(transfers);
-    if (!had_events && now_ns < transfers->idle_until_ns && progress_is_up_to_date(transfers) &&
-        own_marker_shows_majority(transfers)) {
-        *next_ns_out = transfers->idle_until_ns;
+    transfers->progress.was_idle = !had_events && now_ns < transfers->schedule.idle_until_ns &&
+                                   progress_is_up_to_date(transfers) &&
+                                   own_marker_shows_majority(transfers);
+    if (transfers->progress.was_idle) {
+        *next_ns_out = transfers->schedule.idle_until_ns;
         return HENGE_OK;
     }
-    transfers->may_fetch = transfers->may_delete = false;
+    transfers->progress.may_fetch = false;
+    release_stop_deleting(&transfers->release);
     const enum henge_status status = take_input(transfers, &rings_released);
     if (status == HENGE_OK) {
         *next_ns_out = step(transfers, had_events);
@@ -310,11 +302,11 @@ enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64
     }
     state_file_step(transfers);
     give_output(transfers, rings_released);
-    transfers->polled_clock = transfers->clock;
+    transfers->progress.polled_clock = transfers->clock;
     if (transfers->outgoing.count > 0) {
         *next_ns_out = time_earlier(*next_ns_out, now_ns + NS_PER_MS);
     }
-    transfers->idle_until_ns = status == HENGE_OK ? *next_ns_out : 0;
+    schedule_sleep(&transfers->schedule, status == HENGE_OK ? *next_ns_out : 0);
     return status;
 }
 
@@ -323,6 +315,8 @@ void progress_end(struct henge_transfers *transfers) {
     if (transfers->env->config->data_dir[0] != '\0') {
         (void)take_input(transfers, &rings_released);
     }
-    transfers->save_ns = transfers->save_ns == TIME_NEVER ? TIME_NEVER : 0;
+    if (transfers->schedule.save_ns != TIME_NEVER) {
+        schedule_save(&transfers->schedule);
+    }
     state_file_step(transfers);
 }

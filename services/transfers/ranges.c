@@ -1,5 +1,6 @@
 /* services/transfers/ranges.c - see ranges.h. */
 #include "services/transfers/ranges.h"
+#include "base/assert.h"
 #include <string.h>
 
 void ranges_clear(struct ranges *ranges, struct memory *memory) {
@@ -207,4 +208,17 @@ bool ranges_find_difference(const struct ranges *a, const struct ranges *b, uint
         from = b->all[j].last + 1;
     }
     return false;
+}
+
+bool ranges_include(const struct ranges *ranges, const struct ranges *part) {
+    struct range outside;
+    return !ranges_find_difference(part, ranges, 0, &outside);
+}
+
+void ranges_verify(const struct ranges *ranges) {
+    for (uint32_t i = 0; i < ranges->count; i++) {
+        const struct range *range = &ranges->all[i];
+        ASSERT(range->first <= range->last);
+        ASSERT(i == 0 || (range->first > 0 && range[-1].last < range->first - 1));
+    }
 }

@@ -53,5 +53,9 @@ bool ranges_have_interval(const struct ranges *ranges, uint64_t after, uint64_t 
  * none. */
 bool ranges_find_difference(const struct ranges *a, const struct ranges *b, uint64_t from,
                             struct range *range_out);
+/* Returns whether all hashes of `part` are in the set. */
+bool ranges_include(const struct ranges *ranges, const struct ranges *part);
+/* Asserts that the ranges are sorted, and neither overlap nor touch. */
+void ranges_verify(const struct ranges *ranges);
 
 #endif

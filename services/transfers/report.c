@@ -53,10 +53,15 @@ static void report_state(struct henge_transfers *transfers) {
     const bool is_joining = transfers->self->state == HENGE_RING_JOINING;
     char names[NAMES_BYTES];
     const char *reason = "waiting for these members to fetch their data: ";
+    if (transfers->self->state != transfers->reports.ring_state) {
+        transfers->reports.ring_state = transfers->self->state;
+        transfers->reports.state_ns = 0;
+    }
     if (!is_due(transfers,
-                transfers->self->state != HENGE_RING_ACTIVE && transfers->drain == DRAIN_NONE,
-                REPEAT_NS, &transfers->state_ns) ||
-        !has_next_ranges(transfers)) {
+                transfers->self->state != HENGE_RING_ACTIVE &&
+                    transfers->release.drain == DRAIN_NONE,
+                REPEAT_NS, &transfers->reports.state_ns) ||
+        !holdings_have_next(&transfers->holdings)) {
         return;
     }
     if (write_names(transfers, is_waited_for, names) == 0) {
@@ -64,7 +69,7 @@ static void report_state(struct henge_transfers *transfers) {
             return;
         }
         reason =
-            transfers->owns[HENGE_RING_NEXT].count == 0
+            transfers->holdings.owns[HENGE_RING_NEXT].count == 0
                 ? "no other member can take its keys; add one, or close this one without a drain"
                 : "the next ring still gives it keys; install one without it";
     }
@@ -73,11 +78,11 @@ static void report_state(struct henge_transfers *transfers) {
 }
 
 static bool blocks_fill(const struct henge_transfers *transfers, const struct store_peer *peer) {
-    if (peer->id == transfers->blocker) {
+    if (peer->id == transfers->inquiries.blocker) {
         return true;
     }
     for (uint32_t i = 0; peer_is_missing(peer) && i < peer->holds.count; i++) {
-        if (ranges_overlap(&transfers->stalled, peer->holds.all[i])) {
+        if (ranges_overlap(&transfers->holdings.stalled, peer->holds.all[i])) {
             return true;
         }
     }
@@ -86,7 +91,8 @@ static bool blocks_fill(const struct henge_transfers *transfers, const struct st
 
 static void report_fills(struct henge_transfers *transfers) {
     char names[NAMES_BYTES];
-    if (is_due(transfers, transfers->stalled.count > 0, GRACE_NS, &transfers->blocked_ns) &&
+    if (is_due(transfers, transfers->holdings.stalled.count > 0, GRACE_NS,
+               &transfers->reports.blocked_ns) &&
         write_names(transfers, blocks_fill, names) > 0) {
         log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: some ranges are incomplete because members that may hold their data do not "
@@ -104,10 +110,11 @@ static bool is_legacy(const struct henge_transfers *transfers, const struct stor
 static void report_surplus(struct henge_transfers *transfers) {
     const struct henge_log *log = transfers->env->log;
     char names[NAMES_BYTES];
-    const bool is_held = transfers->settled_ns == TIME_NEVER &&
-                         transfers->self->state == HENGE_RING_ACTIVE && has_surplus(transfers);
-    if (!is_due(transfers, is_held, transfers->has_legacy ? GRACE_NS : REPEAT_NS,
-                &transfers->surplus_ns)) {
+    const bool is_held = transfers->release.calm_ns == TIME_NEVER &&
+                         transfers->self->state == HENGE_RING_ACTIVE &&
+                         holdings_have_surplus(&transfers->holdings);
+    if (!is_due(transfers, is_held, transfers->roster.has_legacy ? GRACE_NS : REPEAT_NS,
+                &transfers->reports.surplus_ns)) {
         return;
     }
     if (write_names(transfers, is_legacy, names) > 0) {
@@ -129,15 +136,15 @@ static bool unsettles(const struct henge_transfers *transfers, const struct stor
 
 static void report_unsettled(struct henge_transfers *transfers) {
     char names[NAMES_BYTES];
-    const bool is_paused = transfers->disk.id != 0 && transfers->situation == 0;
-    if (is_due(transfers, is_paused, UNSETTLED_NS, &transfers->unsettled_ns) &&
+    const bool is_paused = transfers->disk.id != 0 && transfers->settling.situation == 0;
+    if (is_due(transfers, is_paused, UNSETTLED_NS, &transfers->reports.unsettled_ns) &&
         (write_names(transfers, unsettles, names) > 0 ||
          write_names(transfers, settled_waits_for, names) > 0)) {
         log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: no tombstones can be dropped, because these members are moving data or may "
                   "bring back old keys: %s. Restart or evict those that are down",
                   transfers->self->name, names);
-        transfers->unsettled_ns = transfers->now_ns + UNSETTLED_NS;
+        transfers->reports.unsettled_ns = transfers->now_ns + UNSETTLED_NS;
     }
 }
 
@@ -147,7 +154,7 @@ static bool is_missing(const struct henge_transfers *transfers, const struct sto
 
 static void report_majority(struct henge_transfers *transfers) {
     char names[NAMES_BYTES];
-    if (is_due(transfers, !sees_majority(transfers), GRACE_NS, &transfers->minority_ns) &&
+    if (is_due(transfers, !sees_majority(transfers), GRACE_NS, &transfers->reports.minority_ns) &&
         write_names(transfers, is_missing, names) > 0) {
         log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s cannot reach a majority of the members that hold data. Missing: %s",
@@ -159,7 +166,7 @@ static void report_majority(struct henge_transfers *transfers) {
 static bool is_unserved(const struct henge_transfers *transfers, const struct store_peer *peer) {
     struct range range;
     return peer_is_paired(peer) && !peer->is_behind && !peer->is_suspect &&
-           ranges_find_difference(&peer->debt, &transfers->had, 0, &range);
+           ranges_find_difference(&peer->debt, &transfers->holdings.complete, 0, &range);
 }
 
 /* A node may have several stores, so it is the gossip thread that posts the condition. */
@@ -190,28 +197,28 @@ static bool report_stall(struct henge_transfers *transfers, const char *owners) 
  * compensate: reporting such a range as complete would permit stale reads, and deleting it unread
  * could lose writes. */
 static void report_handoffs(struct henge_transfers *transfers) {
-    char names[sizeof(transfers->stalled_owners)] = "";
+    char names[sizeof(transfers->reports.stalled_owners)] = "";
     const struct store_peer *first = NULL;
     uint32_t count = 0;
-    const bool may_be_stalled = !transfers->serves_all && transfers->is_quiesced;
+    const bool may_be_stalled = !transfers->debts.serves_all && transfers->release.is_quiesced;
     for (uint32_t i = 0; may_be_stalled && i < transfers->peers.count; i++) {
         if (is_unserved(transfers, transfers->peers.all[i]) && count++ == 0) {
             first = transfers->peers.all[i];
         }
     }
-    if (count == 0 || transfers->unserved_ns == 0) {
-        transfers->unserved_ns = count == 0 ? 0 : transfers->now_ns;
+    if (count == 0 || transfers->reports.unserved_ns == 0) {
+        transfers->reports.unserved_ns = count == 0 ? 0 : transfers->now_ns;
     }
     if (count > 0 &&
-        transfers->now_ns - transfers->unserved_ns >= transfers->settle_ns + REPEAT_NS) {
+        transfers->now_ns - transfers->reports.unserved_ns >= transfers->settle_ns + REPEAT_NS) {
         if (count == 1) {
             (void)snprintf(names, sizeof(names), "%s", first->name);
         } else {
             (void)snprintf(names, sizeof(names), "%s and %u more", first->name, count - 1);
         }
     }
-    if (strcmp(names, transfers->stalled_owners) != 0 && report_stall(transfers, names)) {
-        memcpy(transfers->stalled_owners, names, sizeof(names));
+    if (strcmp(names, transfers->reports.stalled_owners) != 0 && report_stall(transfers, names)) {
+        memcpy(transfers->reports.stalled_owners, names, sizeof(names));
     }
 }
 
@@ -222,8 +229,9 @@ static bool is_former_owner(const struct henge_transfers *transfers,
 
 /* Evictions and leaves shrink the node's majority, but not the engine's quorum. */
 static bool lacks_owners(const struct henge_transfers *transfers) {
-    const size_t owners = henge_ring_members_count(transfers->rings[HENGE_RING_NEXT]);
-    return transfers->disk.id != 0 && transfers->has_had_peers && owners <= transfers->replicas / 2;
+    const size_t owners = henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]);
+    return transfers->disk.id != 0 && transfers->roster.has_had_peers &&
+           owners <= transfers->replicas / 2;
 }
 
 /* The node has a majority, so no other condition explains why the store cannot serve. */
@@ -231,7 +239,7 @@ static void report_holders(struct henge_transfers *transfers) {
     struct henge_condition_state state = {0};
     char names[NAMES_BYTES] = "";
     const bool is_outvoted = transfers->disk.standing == STANDING_CHECKING ||
-                             (!sees_majority(transfers) && transfers->holders_missing > 0);
+                             (!sees_majority(transfers) && transfers->roster.holders_missing > 0);
     if (is_outvoted && roster_reaches_owners(transfers) &&
         write_names(transfers, is_former_owner, names) > 0) {
         CONDITION_CAUSE(&state,
@@ -250,8 +258,8 @@ static void report_holders(struct henge_transfers *transfers) {
                                  "as restored if it may have the only copy of some writes");
     }
     const uint64_t holders = state.cause[0] == '\0' ? 0 : hash64_text(state.cause);
-    if (holders != transfers->reported_holders && post(transfers, STORE_HOLDERS_MISSING, &state)) {
-        transfers->reported_holders = holders;
+    if (holders != transfers->reports.holders && post(transfers, STORE_HOLDERS_MISSING, &state)) {
+        transfers->reports.holders = holders;
     }
 }
 
@@ -265,7 +273,7 @@ static void describe_refusal(const struct henge_transfers *transfers,
     CONDITION_CAUSE(state,
                     "the disk of %s is refused, because %s; its keys could undo deletions. Nothing "
                     "has been deleted",
-                    transfers->env->config->name, reasons[transfers->disk.ruling]);
+                    transfers->env->config->name, reasons[transfers->admission.ruling]);
     CONDITION_REMEDY(state, "restart the member with an empty disk; or, to merge its keys anyway, "
                             "start it once as restored, in the way that the application provides");
 }
@@ -278,7 +286,7 @@ void report_refusal(const struct henge_transfers *transfers) {
 
 static void report_disk(struct henge_transfers *transfers) {
     if (is_due(transfers, transfers->disk.standing == STANDING_CHECKING, GRACE_NS,
-               &transfers->checking_ns)) {
+               &transfers->reports.checking_ns)) {
         log_write(
             transfers->env->log, HENGE_LOG_WARN,
             "%s cannot use its data until a majority of the owners has accepted its disk. Restart "
@@ -286,18 +294,18 @@ static void report_disk(struct henge_transfers *transfers) {
             transfers->self->name);
     }
     const bool is_discarding = transfers->disk.standing == STANDING_DISCARDING;
-    if (is_discarding && !transfers->has_reported_discard) {
+    if (is_discarding && !transfers->reports.has_discard) {
         log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: this member's ranges were refilled while it was away, so it deletes its old "
                   "keys before it fetches",
                   transfers->self->name);
     }
-    transfers->has_reported_discard = is_discarding;
-    if (transfers->disk.standing == STANDING_REFUSED && !transfers->has_reported_refusal) {
+    transfers->reports.has_discard = is_discarding;
+    if (transfers->disk.standing == STANDING_REFUSED && !transfers->reports.has_refusal) {
         struct henge_condition_state state = {0};
         describe_refusal(transfers, &state);
         report_refusal(transfers); /* the application may exit before the condition is logged */
-        transfers->has_reported_refusal = post(transfers, STORE_DISK_REFUSED, &state);
+        transfers->reports.has_refusal = post(transfers, STORE_DISK_REFUSED, &state);
     }
 }
 
@@ -306,11 +314,11 @@ void report_shortfall(struct henge_transfers *transfers, struct shortfall shortf
     struct store_call call = {.operation = STORE_PROGRESS,
                               .percent = shortfall.percent,
                               .blocker = shortfall.blocker != NULL ? shortfall.blocker->name : ""};
-    if ((shortfall.percent != transfers->reported_percent ||
-         blocker != transfers->reported_blocker) &&
+    if ((shortfall.percent != transfers->reports.percent ||
+         blocker != transfers->reports.blocker) &&
         store_call(transfers, &call) == HENGE_OK) {
-        transfers->reported_percent = shortfall.percent;
-        transfers->reported_blocker = blocker;
+        transfers->reports.percent = shortfall.percent;
+        transfers->reports.blocker = blocker;
     }
 }
 

@@ -27,8 +27,8 @@ static bool is_candidate(const struct store_peer *peer) {
 }
 
 static uint64_t rings_of(const struct henge_transfers *transfers) {
-    return hash64_pair(henge_ring_fingerprint(transfers->rings[HENGE_RING_CURRENT]),
-                       henge_ring_fingerprint(transfers->rings[HENGE_RING_NEXT]));
+    return hash64_pair(henge_ring_fingerprint(transfers->rings.of[HENGE_RING_CURRENT]),
+                       henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT]));
 }
 
 /* Returns whether this store has done its part for all members that have left the ring so far. */
@@ -39,9 +39,10 @@ static bool has_refilled(const struct henge_transfers *transfers) {
     /* With fewer owners than replicas, a majority of them may lack a write. */
     bool is_done =
         transfers->disk.standing == STANDING_TRUSTED && transfers->disk.is_covered &&
-        transfers->is_quiesced && transfers->may_fetch && sees_majority(transfers) &&
-        henge_ring_members_count(transfers->rings[HENGE_RING_CURRENT]) >= transfers->replicas &&
-        has_next_ranges(transfers);
+        transfers->release.is_quiesced && transfers->progress.may_fetch &&
+        sees_majority(transfers) &&
+        henge_ring_members_count(transfers->rings.of[HENGE_RING_CURRENT]) >= transfers->replicas &&
+        holdings_have_next(&transfers->holdings);
     for (uint32_t i = 0; is_done && i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
         is_done = peer_is_steady(peer) && !(peer_is_in_a_ring(peer) && peer_is_owed(peer));
@@ -51,19 +52,19 @@ static bool has_refilled(const struct henge_transfers *transfers) {
 
 /* `round` is that of the retirement which the message confirms, or 0. */
 static void send_fate(struct henge_transfers *transfers, const struct store_peer *to,
-                      struct range member_and_disk, enum disk_fate fate, uint64_t round) {
+                      uint64_t member, uint64_t disk, enum disk_fate fate, uint64_t round) {
     struct message message;
     message_start(&message, transfers, to, STORE_FATE);
-    message.header.serial = fate;
-    message.header.round = round;
-    message_add_range(&message, member_and_disk);
+    message.header.fate.fate = fate;
+    message.header.fate.confirmed_round = round;
+    message_add(&message, &(struct store_entry){.disk = {member, disk}});
     message_flush(&message);
 }
 
 void retirement_share(struct henge_transfers *transfers, const struct store_peer *to,
                       const struct store_peer *member) {
     if (peer_disk_is_covered(member)) {
-        send_fate(transfers, to, (struct range){member->id, member->disk.id}, member->disk.fate, 0);
+        send_fate(transfers, to, member->id, member->disk.id, member->disk.fate, 0);
     }
 }
 
@@ -80,13 +81,13 @@ static void learn(struct henge_transfers *transfers, struct store_peer *member, 
 
 void retirement_answer(struct henge_transfers *transfers, const struct store_peer *asker,
                        const struct store_header *header, const struct store_entry *entry) {
-    struct store_peer *member = peer_table_find(&transfers->peers, entry->member.id);
-    const uint64_t disk = entry->member.generation;
+    struct store_peer *member = peer_table_find(&transfers->peers, entry->disk.member);
+    const uint64_t disk = entry->disk.id;
     if (member == transfers->self || disk == 0) {
         return;
     }
-    const bool confirms = header->serial == rings_of(transfers) && has_refilled(transfers) &&
-                          (member == NULL || is_replaceable(member));
+    const bool confirms = header->refilled.rings == rings_of(transfers) &&
+                          has_refilled(transfers) && (member == NULL || is_replaceable(member));
     if (member != NULL) {
         learn(transfers, member, disk, confirms ? FATE_RETIRING : FATE_HOLDER);
     }
@@ -94,29 +95,30 @@ void retirement_answer(struct henge_transfers *transfers, const struct store_pee
         retirement_share(transfers, asker, member);
     } else if (confirms) {
         const enum disk_fate fate = member != NULL ? member->disk.fate : FATE_HOLDER;
-        send_fate(transfers, asker, entry->range, fate, header->round);
+        send_fate(transfers, asker, entry->disk.member, disk, fate, header->refilled.round);
     }
 }
 
 void retirement_take_fate(struct henge_transfers *transfers, struct store_peer *sender,
                           const struct store_header *header, const struct store_entry *entry) {
-    struct store_peer *member = peer_table_find(&transfers->peers, entry->member.id);
-    const uint64_t disk = entry->member.generation;
-    if (member == NULL || disk == 0 || header->serial > FATE_RETIRED) {
+    struct store_peer *member = peer_table_find(&transfers->peers, entry->disk.member);
+    const uint64_t disk = entry->disk.id;
+    if (member == NULL || disk == 0 || header->fate.fate > FATE_RETIRED) {
         return;
     }
     if (member != transfers->self) {
-        learn(transfers, member, disk, (enum disk_fate)header->serial);
-        if (header->round != 0 && header->round == transfers->retirement.round) {
-            sender->disk.confirmed_round = header->round;
+        learn(transfers, member, disk, (enum disk_fate)header->fate.fate);
+        if (header->fate.confirmed_round != 0 &&
+            header->fate.confirmed_round == transfers->retirement.round) {
+            sender->confirmed_round = header->fate.confirmed_round;
         }
     } else if ((disk > transfers->disk.id ||
-                (disk == transfers->disk.id && header->serial != FATE_HOLDER)) &&
+                (disk == transfers->disk.id && header->fate.fate != FATE_HOLDER)) &&
                sender->is_in_ring[HENGE_RING_CURRENT] && transfers->disk.is_covered &&
                transfers->disk.standing == STANDING_TRUSTED) {
         /* The member has been away, or replaced, without knowing it. */
-        transfers->disk.was_absent = true;
-        transfers->idle_until_ns = 0;
+        schedule_add(&transfers->schedule, CHORE_DOUBT_DISK);
+        schedule_wake(&transfers->schedule);
     }
 }
 
@@ -154,7 +156,8 @@ static void retire(struct henge_transfers *transfers, struct store_peer *member)
         if (is_owner(transfers, peer) && peer_is_paired(peer)) {
             retirement_share(transfers, peer, member);
             message_start(&message, transfers, peer, STORE_OUT);
-            message_add_range(&message, (struct range){member->id, member->generation});
+            message_add(&message,
+                        &(struct store_entry){.member = {member->id, member->generation}});
             message_flush(&message);
         }
     }
@@ -167,15 +170,15 @@ static uint32_t ask_owners(struct henge_transfers *transfers, bool is_due) {
     uint32_t awaited = 0;
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
-        if (!is_owner(transfers, peer) || peer->disk.confirmed_round == attempt->round) {
+        if (!is_owner(transfers, peer) || peer->confirmed_round == attempt->round) {
             continue;
         }
         awaited++;
         if (is_due && peer_is_paired(peer) && transfers->outgoing.count < OUTGOING_MAX) {
             message_start(&message, transfers, peer, STORE_REFILLED);
-            message.header.serial = attempt->rings;
-            message.header.round = attempt->round;
-            message_add_range(&message, (struct range){attempt->member, attempt->disk});
+            message.header.refilled.rings = attempt->rings;
+            message.header.refilled.round = attempt->round;
+            message_add(&message, &(struct store_entry){.disk = {attempt->member, attempt->disk}});
             message_flush(&message);
         }
     }
@@ -204,6 +207,10 @@ static void notify_returned(struct henge_transfers *transfers) {
     }
 }
 
+void retirement_abandon(struct henge_transfers *transfers) {
+    transfers->retirement.round = 0;
+}
+
 void retirement_step(struct henge_transfers *transfers) {
     struct retirement *attempt = &transfers->retirement;
     const bool is_due = attempt->ask_ns <= transfers->now_ns;
@@ -217,7 +224,7 @@ void retirement_step(struct henge_transfers *transfers) {
         attempt->ready_ns = transfers->now_ns;
         return;
     }
-    const size_t owners = henge_ring_members_count(transfers->rings[HENGE_RING_NEXT]);
+    const size_t owners = henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]);
     if (transfers->now_ns - attempt->ready_ns < transfers->self->id % owners * STAGGER_NS) {
         return;
     }
@@ -226,7 +233,7 @@ void retirement_step(struct henge_transfers *transfers) {
         attempt->member = member->id;
         attempt->disk = member->disk.id;
         attempt->rings = rings_of(transfers);
-        attempt->round = ++transfers->clock;
+        attempt->round = clock_advance(transfers);
     }
     if (ask_owners(transfers, is_due) == 0) {
         retire(transfers, member);

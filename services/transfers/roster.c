@@ -1,6 +1,7 @@
 /* services/transfers/roster.c - keeps the peer table in sync with the membership: which members are
  * up, have restarted, have their data, or no longer count as holders. */
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "core/node/views/view.h"
 #include "membership/rules/majority.h"
 #include "services/transfers/transfers_internal.h"
@@ -9,20 +10,22 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define REQUEST_STEP_NS (125 * NS_PER_MS)
+#define REQUEST_LAST_NS (8 * NS_PER_S)
+
 /* How many evicted members are remembered, for stores that missed the eviction. */
 enum { OUT_MAX = 1024 };
 
 static void holders_changed(struct henge_transfers *transfers) {
-    transfers->must_replan = transfers->missing_changed = true;
-    transfers->view_number = 0;
-    transfers->save_ns = 0;
+    schedule_add(&transfers->schedule, CHORE_REPLAN | CHORE_LIST_MISSING);
+    schedule_scan(&transfers->schedule);
+    schedule_save(&transfers->schedule);
 }
 
 /* The peer may have missed writes or lost its data, so its receipts have expired. */
 static void interrupt(struct henge_transfers *transfers, struct store_peer *peer) {
     peer->lifetime++;
-    peer->offer = peer->asked_ns = 0;
-    peer_forget_offers(peer, &transfers->memory);
+    source_interrupt(&peer->source, &transfers->memory);
     if (!MUTANT(RETURNS_WITHOUT_FETCHING)) {
         debts_owe_all(transfers, peer);
     }
@@ -35,7 +38,7 @@ void roster_mark_out(struct henge_transfers *transfers, struct store_peer *peer)
     if (!peer->is_out) {
         peer->is_out = true;
         peer->seen_ns = transfers->now_ns;
-        ranges_clear(&peer->holds, &transfers->memory);
+        peer_table_clear_holds(&transfers->peers, peer);
         holders_changed(transfers);
     }
 }
@@ -57,7 +60,93 @@ void roster_note(struct henge_transfers *transfers, const struct store_note *not
         witness_fate(transfers, peer, FATE_EVICTED);
         roster_mark_out(transfers, peer);
     }
-    transfers->view_number = 0;
+    schedule_scan(&transfers->schedule);
+}
+
+void roster_rings_changed(struct henge_transfers *transfers) {
+    transfers->roster.is_departing &= !transfers->self->is_in_ring[HENGE_RING_NEXT];
+    schedule_scan(&transfers->schedule);
+}
+
+/* --- What other stores and the state file report --- */
+
+void roster_take_holder(struct henge_transfers *transfers, struct store_peer *peer,
+                        uint64_t generation) {
+    if (!peer->is_up && generation > peer->generation) {
+        peer->generation = generation;
+        peer->is_out = peer->marker.is_clear = false;
+        peer->had_store = true;
+        schedule_scan(&transfers->schedule);
+    }
+}
+
+void roster_take_out(struct henge_transfers *transfers, struct store_peer *peer,
+                     uint64_t generation) {
+    if (!peer->is_up && peer->generation <= generation) {
+        peer->generation = generation;
+        roster_mark_out(transfers, peer);
+    }
+}
+
+/* A node that has destroyed its stores never answers, hence the backoff. */
+void roster_markers_requested(const struct henge_transfers *transfers, struct store_peer *peer) {
+    peer->request_wait_ns =
+        min_of(peer->request_wait_ns * 3 / 2 + REQUEST_STEP_NS, REQUEST_LAST_NS);
+    peer->request_ns = transfers->now_ns + peer->request_wait_ns;
+}
+
+void roster_take_markers(struct henge_transfers *transfers, struct store_peer *peer,
+                         const struct store_header *header, struct bytes_reader *reader) {
+    struct store_entry entry;
+    if (header->count != header->markers.total || header->count > STORE_LINKS_MAX) {
+        return;
+    }
+    if (peer->requested == NULL) {
+        peer->requested =
+            memory_alloc_zeroed(&transfers->memory, sizeof(*peer->requested), HENGE_MEMORY_CORE);
+    }
+    struct requested_markers *requested = peer->requested;
+    if (requested == NULL || (requested->generation == peer->generation &&
+                              requested->payload_version >= header->markers.payload_version)) {
+        return;
+    }
+    requested->generation = peer->generation;
+    requested->payload_version = (uint32_t)header->markers.payload_version;
+    requested->markers.count = 0;
+    while (requested->markers.count < header->count &&
+           store_entry_get(reader, header->kind, &entry) && entry.marker.instance != 0) {
+        requested->markers.all[requested->markers.count++] =
+            (struct marker){.role_id = transfers->link->role_id,
+                            .name_id = entry.marker.name_id,
+                            .instance = entry.marker.instance,
+                            .digest = entry.marker.digest,
+                            .is_clear = entry.marker.is_clear != 0};
+    }
+    /* The next scan reads the member again. */
+    peer->payload_version = UINT32_MAX;
+    schedule_scan(&transfers->schedule);
+}
+
+void roster_restore(struct store_peer *peer, const struct saved_peer *saved) {
+    peer->generation = saved->generation;
+    peer->instance = saved->instance;
+    peer->is_out = saved->is_out;
+    peer->had_store = saved->had_store;
+    peer->marker.is_clear = saved->is_clear;
+}
+
+void roster_resume(struct henge_transfers *transfers) {
+    transfers->roster.has_had_peers = transfers->peers.count > 1;
+}
+
+/* --- This member's own progress --- */
+
+void roster_own_digest(struct henge_transfers *transfers, uint32_t digest) {
+    transfers->self->is_behind = digest != peer_digest(transfers->self);
+}
+
+void roster_own_marker(struct henge_transfers *transfers, const struct marker *marker) {
+    transfers->self->marker = *marker;
 }
 
 /* --- Views --- */
@@ -69,35 +158,36 @@ static void take_self(struct henge_transfers *transfers, const struct henge_view
         member->ring_state == HENGE_RING_JOINING && self->state != HENGE_RING_JOINING;
     /* Before the first scan, nothing is complete yet. */
     if (self->generation != 0 && !MUTANT(RETURNS_WITHOUT_FETCHING)) {
-        transfers->has_missed_writes |= has_left_ring;
-        transfers->disk.was_absent |= has_left_ring || member->generation != self->generation ||
-                                      view->absences != transfers->absences;
+        if (has_left_ring) {
+            schedule_add(&transfers->schedule, CHORE_DROP_COMPLETE);
+        }
+        if (has_left_ring || member->generation != self->generation ||
+            view->absences != transfers->roster.absences) {
+            schedule_add(&transfers->schedule, CHORE_DOUBT_DISK);
+        }
     }
-    if (transfers->disk.standing == STANDING_TRUSTED) {
-        transfers->disk.trusted_generation = member->generation;
-    }
+    disk_note_generation(&transfers->disk, member->generation);
     /* A drain ends with the loss of this disk, so every owner must have read it. Reads count only
      * once the member is out of the next ring, which an installed ring can delay: until then, it
      * may be the only next owner that stores a write. */
     const bool is_departing =
         member->ring_state == HENGE_RING_DRAINING && !self->is_in_ring[HENGE_RING_NEXT];
-    for (uint32_t i = 0; is_departing && !transfers->is_departing && i < transfers->peers.count;
-         i++) {
+    for (uint32_t i = 0;
+         is_departing && !transfers->roster.is_departing && i < transfers->peers.count; i++) {
         debts_owe_all(transfers, transfers->peers.all[i]);
     }
-    transfers->is_departing = is_departing;
-    if (member->ring_state != self->state) {
-        transfers->state_ns = 0;
-    }
+    transfers->roster.is_departing = is_departing;
     if (member->generation != self->generation) {
-        transfers->save_ns = 0;
+        schedule_save(&transfers->schedule);
     }
-    transfers->must_publish |= view->absences != transfers->absences;
-    transfers->absences = view->absences;
+    if (view->absences != transfers->roster.absences) {
+        schedule_add(&transfers->schedule, CHORE_PUBLISH);
+    }
+    transfers->roster.absences = view->absences;
     self->generation = member->generation;
     self->state = member->ring_state;
     self->is_up = member->status <= HENGE_SUSPECT;
-    self->scan = transfers->scans;
+    self->scan = transfers->roster.scans;
 }
 
 static void take_member(struct henge_transfers *transfers, struct store_peer *peer,
@@ -107,24 +197,25 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     const bool has_restarted = peer->generation != 0 && peer->generation != member->generation;
     const bool has_new_store =
         marker != NULL && peer->instance != 0 && peer->instance != marker->instance;
+    const bool has_data = peer_is_in_a_ring(peer) || peer->holds.count > 0;
     const bool was_paired = peer->marker.instance != 0;
     const bool was_readable = peer_is_readable(peer), was_void = peer_is_void(peer);
     if (has_restarted || has_new_store || (peer->is_up && !is_up)) {
         interrupt(transfers, peer);
     } else if (peer->is_up != is_up || was_paired != (marker != NULL)) {
-        transfers->must_replan |= peer_is_in_a_ring(peer) || peer->holds.count > 0;
-        transfers->missing_changed = true;
+        schedule_add(&transfers->schedule, CHORE_LIST_MISSING | (has_data ? CHORE_REPLAN : 0));
     }
     if (peer->generation != member->generation || (is_up && !peer->is_up)) {
         peer->seen_ns = transfers->now_ns;
-        transfers->has_newcomer |= is_up && (peer_is_in_a_ring(peer) || peer->holds.count > 0);
+        if (is_up && has_data) {
+            schedule_add(&transfers->schedule, CHORE_ASK_NEWCOMER);
+        }
     }
     if (marker != NULL && peer->instance != marker->instance) {
-        save_soon(transfers);
+        schedule_save_soon(&transfers->schedule, transfers->now_ns);
     }
-    if (peer->marker.is_clear != (marker != NULL && marker->is_clear) &&
-        (peer_is_in_a_ring(peer) || peer->holds.count > 0)) {
-        transfers->save_ns = 0;
+    if (peer->marker.is_clear != (marker != NULL && marker->is_clear) && has_data) {
+        schedule_save(&transfers->schedule);
     }
     peer->instance = marker != NULL ? marker->instance : has_restarted ? 0 : peer->instance;
     peer->marker = marker != NULL ? *marker : (struct marker){0};
@@ -135,13 +226,13 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     peer->state = member->ring_state;
     peer->is_up = is_up;
     peer->is_out &= !is_up && !has_restarted;
-    peer->scan = transfers->scans;
+    peer->scan = transfers->roster.scans;
     const struct record *record = member->record;
     witness_marker(transfers, peer, peer->payload_version != record->payload_version);
     peer->payload_version = record->payload_version;
     if (peer->marker.disk != 0 &&
         (was_readable != peer_is_readable(peer) || was_void != peer_is_void(peer))) {
-        transfers->must_replan = true;
+        schedule_add(&transfers->schedule, CHORE_REPLAN);
     }
     /* A member that predates handoffs cannot report one; leaving after a drain implies it. */
     if (peer->is_legacy && member->status == HENGE_LEFT && peer->state == HENGE_RING_DRAINING) {
@@ -189,10 +280,11 @@ static bool find_shared_names(struct henge_transfers *transfers, const struct he
     struct markers markers;
     bool has_memory = true;
     for (size_t i = 0;
-         !transfers->has_shared_names && henge_members_at(view, i, &member) == HENGE_OK; i++) {
+         !transfers->roster.has_shared_names && henge_members_at(view, i, &member) == HENGE_OK;
+         i++) {
         (void)read_markers(transfers, &member, &markers);
         for (uint32_t k = 0; k < markers.count; k++) {
-            transfers->has_shared_names |= map_find(&names, markers.all[k].name_id) != NULL;
+            transfers->roster.has_shared_names |= map_find(&names, markers.all[k].name_id) != NULL;
             has_memory &= map_set(&names, markers.all[k].name_id, 0);
         }
     }
@@ -220,11 +312,11 @@ static bool take_members(struct henge_transfers *transfers, const struct henge_v
         if (peer != NULL && peer->is_up && member.status <= HENGE_SUSPECT && pairs_as_before &&
             peer->generation == member.generation &&
             peer->payload_version == record->payload_version) {
-            peer->scan = transfers->scans;
+            peer->scan = transfers->roster.scans;
             continue;
         }
         const bool is_current = read_markers(transfers, &member, &markers);
-        const struct marker *marker = transfers->has_shared_names
+        const struct marker *marker = transfers->roster.has_shared_names
                                           ? markers_find(&markers, link->name_id)
                                           : markers_pair_by_order(own, link->name_id, &markers);
         const char *arrived = henge_member_metadata_get(&member, STORE_ARRIVED_KEY);
@@ -244,12 +336,12 @@ static bool take_members(struct henge_transfers *transfers, const struct henge_v
             peer->request_ns = peer->request_wait_ns = 0;
         }
     }
-    transfers->is_pending = lacks_member && henge_view_is_ring_pending(view);
+    transfers->roster.is_pending = lacks_member && henge_view_is_ring_pending(view);
     return true;
 }
 
 static void evaluate_peer(struct henge_transfers *transfers, struct store_peer *peer) {
-    if (peer->scan != transfers->scans && peer->is_up) {
+    if (peer->scan != transfers->roster.scans && peer->is_up) {
         interrupt(transfers, peer);
         peer->is_up = false;
     }
@@ -259,23 +351,18 @@ static void evaluate_peer(struct henge_transfers *transfers, struct store_peer *
     if (peer->marker.is_clear && !peer->is_up && !peer->is_in_ring[HENGE_RING_NEXT]) {
         roster_mark_out(transfers, peer);
     }
-    const bool is_informed =
-        transfers->disk.standing == STANDING_TRUSTED && sees_majority(transfers);
-    const bool is_removed =
-        transfers->disk.id != 0 && !peer->is_up && !peer_is_in_a_ring(peer) &&
-        (peer->disk.is_removed || peer->scan == transfers->scans || is_informed);
-    if (is_removed != peer->disk.is_removed) {
-        peer->disk.is_removed = is_removed;
-        save_soon(transfers);
-    }
+    witness_removal(transfers, peer, peer->scan == transfers->roster.scans);
     /* What a store concluded while it was alone is invalid once it meets a running cluster. */
-    if (!transfers->has_had_peers && peer_is_in_a_ring(peer)) {
-        transfers->has_had_peers = true;
-        transfers->has_missed_writes |= peer->state != HENGE_RING_JOINING;
+    if (!transfers->roster.has_had_peers && peer_is_in_a_ring(peer)) {
+        transfers->roster.has_had_peers = true;
+        if (peer->state != HENGE_RING_JOINING) {
+            schedule_add(&transfers->schedule, CHORE_DROP_COMPLETE);
+        }
     }
     const bool has_arrived =
-        peer->is_legacy ? peer->arrived == henge_ring_fingerprint(transfers->rings[HENGE_RING_NEXT])
-                        : peer->marker.digest == peer_digest(peer);
+        peer->is_legacy
+            ? peer->arrived == henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT])
+            : peer->marker.digest == peer_digest(peer);
     peer->is_behind = !peer->is_up || !has_arrived || peer->lacks_markers;
 }
 
@@ -292,8 +379,8 @@ static void evaluate_peers(struct henge_transfers *transfers) {
     uint32_t known = 0, reachable = 0, out = 0;
     const struct store_peer *oldest_out = NULL;
     bool is_covered = transfers->disk.is_covered;
-    transfers->has_legacy = transfers->has_outsiders = false;
-    transfers->holders_missing = 0;
+    transfers->roster.has_legacy = transfers->roster.has_outsiders = false;
+    transfers->roster.holders_missing = 0;
     for (uint32_t i = peers->count; i-- > 0;) {
         struct store_peer *peer = peers->all[i];
         if (peer != transfers->self) {
@@ -307,11 +394,12 @@ static void evaluate_peers(struct henge_transfers *transfers) {
         known += is_known;
         is_covered &= !is_known || !peer->disk.is_uncovered;
         reachable += is_known && peer->is_up && !peer->is_suspect;
-        transfers->holders_missing += is_known && !peer->is_up && !peer_is_in_a_ring(peer);
-        transfers->has_legacy |= peer->is_up && peer->is_legacy;
-        transfers->has_outsiders |= peer_is_paired(peer) && !peer->is_in_ring[HENGE_RING_CURRENT];
+        transfers->roster.holders_missing += is_known && !peer->is_up && !peer_is_in_a_ring(peer);
+        transfers->roster.has_legacy |= peer->is_up && peer->is_legacy;
+        transfers->roster.has_outsiders |=
+            peer_is_paired(peer) && !peer->is_in_ring[HENGE_RING_CURRENT];
         if (peer->is_out && !peer_is_in_a_ring(peer)) {
-            ranges_clear(&peer->debt, &transfers->memory); /* it owns nothing */
+            debts_cancel(transfers, peer); /* it owns nothing */
             out++;
             oldest_out =
                 oldest_out == NULL || peer->seen_ns < oldest_out->seen_ns ? peer : oldest_out;
@@ -322,8 +410,8 @@ static void evaluate_peers(struct henge_transfers *transfers) {
         peer_table_remove(peers, *map_find(&peers->by_id, oldest_out->id));
     }
     /* With quorum writes, the node's list of owners is the only electorate. */
-    transfers->holders_missing = is_covered ? 0 : transfers->holders_missing;
-    transfers->reaches_holders =
+    transfers->roster.holders_missing = is_covered ? 0 : transfers->roster.holders_missing;
+    transfers->roster.reaches_holders =
         transfers->self->is_up && (is_covered || is_majority(reachable, known));
 }
 
@@ -341,10 +429,10 @@ bool roster_reaches_owners(const struct henge_transfers *transfers) {
 }
 
 void roster_publish_majority(struct henge_transfers *transfers) {
-    const bool has_majority = transfers->reaches_holders && roster_reaches_owners(transfers);
+    const bool has_majority = transfers->roster.reaches_holders && roster_reaches_owners(transfers);
     /* Relaxed: nothing else is read through it. Other threads keep the line cached. */
     if (sees_majority(transfers) != has_majority) {
-        atomic_store_explicit(&transfers->sees_majority, has_majority, memory_order_relaxed);
+        atomic_store_explicit(&transfers->roster.sees_majority, has_majority, memory_order_relaxed);
     }
 }
 
@@ -356,29 +444,27 @@ bool roster_scan(struct henge_transfers *transfers, const struct henge_view *vie
     }
     /* A drain ends with the loss of this disk, so it is too risky to rely on the state file
      * alone. */
-    if (self.ring_state == HENGE_RING_DRAINING && transfers->is_content_restored &&
+    if (self.ring_state == HENGE_RING_DRAINING && transfers->holdings.content != CONTENT_KNOWN &&
         !debts_assume_the_worst(transfers)) {
         return false;
     }
-    transfers->scans++;
+    transfers->roster.scans++;
     take_self(transfers, view, &self);
     (void)read_markers(transfers, &self, &own);
     if (!find_shared_names(transfers, view)) {
         return false;
     }
-    uint64_t own_stores = transfers->has_shared_names;
+    uint64_t own_stores = transfers->roster.has_shared_names;
     for (uint32_t i = 0; i < own.count; i++) {
         own_stores = hash64_pair(own_stores, own.all[i].instance);
     }
-    if (!take_members(transfers, view, &own, own_stores == transfers->own_stores)) {
+    if (!take_members(transfers, view, &own, own_stores == transfers->roster.own_stores)) {
         return false;
     }
-    transfers->own_stores = own_stores;
+    transfers->roster.own_stores = own_stores;
     evaluate_peers(transfers);
     roster_publish_majority(transfers);
-    transfers->view_number = henge_view_number(view);
-    if (transfers->released_view == 0) {
-        transfers->released_view = transfers->view_number;
-    }
+    schedule_scanned(&transfers->schedule, henge_view_number(view));
+    release_scanned(&transfers->release, henge_view_number(view));
     return true;
 }

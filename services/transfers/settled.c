@@ -15,15 +15,16 @@ static bool is_outstanding(const struct store_peer *peer) {
             (peer_disk_is_covered(peer) && peer->disk.fate < FATE_EVICTED));
 }
 
-bool settled_is_tidy(const struct henge_transfers *transfers) {
-    bool is_tidy = transfers->disk.standing == STANDING_TRUSTED && transfers->disk.is_covered &&
-                   !transfers->disk.is_restored && has_next_ranges(transfers) &&
-                   !fetches_are_running(transfers) &&
-                   ((!has_surplus(transfers) && transfers->deleted.count == 0) ||
-                    MUTANT(SETTLED_IGNORES_HOLDERS));
+static bool is_tidy_now(const struct henge_transfers *transfers) {
+    bool is_tidy =
+        transfers->disk.standing == STANDING_TRUSTED && transfers->disk.is_covered &&
+        !transfers->disk.is_restored && holdings_have_next(&transfers->holdings) &&
+        !fetches_are_running(transfers) &&
+        ((!holdings_have_surplus(&transfers->holdings) && transfers->holdings.deleted.count == 0) ||
+         MUTANT(SETTLED_IGNORES_HOLDERS));
     for (uint32_t i = 0; is_tidy && i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
-        is_tidy = peer->wanted.count == 0 && !(peer->is_up && peer_is_owed(peer)) &&
+        is_tidy = peer->source.wanted.count == 0 && !(peer->is_up && peer_is_owed(peer)) &&
                   (!is_outstanding(peer) || MUTANT(SETTLED_IGNORES_HOLDERS));
     }
     return is_tidy;
@@ -50,8 +51,9 @@ bool settled_waits_for(const struct henge_transfers *transfers, const struct sto
 /* Returns a value that changes with the rings and with the owners that are up, or 0 if nothing is
  * settled. */
 static uint64_t situation_of(const struct henge_transfers *transfers) {
-    uint64_t situation = transfers->changed_ns;
-    if (!sees_majority(transfers) || transfers->tidy_ns == TIME_NEVER || transfers->is_pending) {
+    uint64_t situation = transfers->rings.changed_ns;
+    if (!sees_majority(transfers) || transfers->settling.tidy_ns == TIME_NEVER ||
+        transfers->roster.is_pending) {
         return 0;
     }
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
@@ -68,32 +70,41 @@ static uint64_t situation_of(const struct henge_transfers *transfers) {
 
 static bool add_if_present(struct henge_transfers *transfers, const void *unused,
                            struct range *piece) {
-    const struct owners owners = owners_in(transfers, transfers->rings, piece);
+    const struct owners owners = owners_in(transfers, transfers->rings.of, piece);
     (void)unused;
     for (uint32_t i = 0; i < owners.count; i++) {
         if (!is_present(owners.all[i])) {
             return true;
         }
     }
-    return ranges_add(&transfers->settled, &transfers->memory, *piece);
+    return ranges_add(&transfers->settling.ranges, &transfers->memory, *piece);
+}
+
+void settled_init(struct henge_transfers *transfers) {
+    transfers->settling.tidy_ns = TIME_NEVER;
 }
 
 void settled_withdraw(struct henge_transfers *transfers) {
-    transfers->must_publish |= transfers->settled.count > 0;
-    ranges_clear(&transfers->settled, &transfers->memory);
-    transfers->situation = 0;
+    if (transfers->settling.ranges.count > 0) {
+        schedule_add(&transfers->schedule, CHORE_PUBLISH);
+    }
+    ranges_clear(&transfers->settling.ranges, &transfers->memory);
+    transfers->settling.situation = 0;
 }
 
 void settled_step(struct henge_transfers *transfers) {
+    transfers->settling.tidy_ns = is_tidy_now(transfers)
+                                      ? time_earlier(transfers->settling.tidy_ns, transfers->now_ns)
+                                      : TIME_NEVER;
     const uint64_t situation = situation_of(transfers);
-    if (situation != transfers->situation) {
+    if (situation != transfers->settling.situation) {
         settled_withdraw(transfers);
-        transfers->situation = situation;
-        transfers->situation_due_ns = transfers->now_ns + transfers->keep_ns;
+        transfers->settling.situation = situation;
+        transfers->settling.situation_due_ns = transfers->now_ns + transfers->release.keep_ns;
     }
-    if (situation != 0 && transfers->now_ns >= transfers->situation_due_ns &&
-        for_each_piece(transfers, &transfers->had, add_if_present, NULL)) {
-        transfers->situation_due_ns = TIME_NEVER;
-        transfers->must_publish = true;
+    if (situation != 0 && transfers->now_ns >= transfers->settling.situation_due_ns &&
+        for_each_piece(transfers, &transfers->holdings.complete, add_if_present, NULL)) {
+        transfers->settling.situation_due_ns = TIME_NEVER;
+        schedule_add(&transfers->schedule, CHORE_PUBLISH);
     }
 }

@@ -11,10 +11,10 @@ static double size_of(struct range range) {
 static const struct store_peer *find_blocker(const struct henge_transfers *transfers,
                                              struct range missing) {
     for (struct range piece = missing;; piece = (struct range){piece.last + 1, missing.last}) {
-        if (ranges_cut(&transfers->stalled, &piece)) {
+        if (ranges_cut(&transfers->holdings.stalled, &piece)) {
             struct owners owners = {.count = 0};
-            owners_add(transfers, transfers->rings[HENGE_RING_CURRENT], transfers->replicas, &piece,
-                       &owners);
+            owners_add(transfers, transfers->rings.of[HENGE_RING_CURRENT], transfers->replicas,
+                       &piece, &owners);
             struct holder_walk walk = holder_walk_of(&transfers->peers, &owners, piece);
             for (const struct store_peer *peer; (peer = holder_walk_next(&walk)) != NULL;) {
                 if (peer != transfers->self && peer_is_missing(peer)) {
@@ -29,11 +29,12 @@ static const struct store_peer *find_blocker(const struct henge_transfers *trans
 }
 
 struct shortfall shortfall_of(const struct henge_transfers *transfers) {
-    const struct ranges *owned = &transfers->owns[HENGE_RING_CURRENT];
+    const struct ranges *owned = &transfers->holdings.owns[HENGE_RING_CURRENT];
     struct shortfall shortfall = {.percent = 100};
     struct range range;
     double all = 0, missing = 0;
-    for (uint64_t from = 0; ranges_find_difference(owned, &transfers->had, from, &range);
+    for (uint64_t from = 0;
+         ranges_find_difference(owned, &transfers->holdings.complete, from, &range);
          from = range.last + 1) {
         missing += size_of(range);
         if (shortfall.blocker == NULL) {

@@ -10,7 +10,6 @@
 #include "services/transfers/state_file.h"
 #include "base/hash.h"
 #include "base/log.h"
-#include "base/min_max.h"
 #include "core/storage/data_file.h"
 #include "core/storage/ring_tally.h"
 #include "services/transfers/state_format.h"
@@ -20,8 +19,6 @@
 #include <unistd.h>
 
 enum { SUFFIX_BYTES = 16, TALLY_PATH_BYTES = DATA_PATH_BYTES + sizeof(".rings") };
-
-#define RETRY_NS (1 * NS_PER_S)
 
 static struct data_file file_named(const struct henge_config *config, uint32_t role_id,
                                    uint32_t name_id, char suffix[SUFFIX_BYTES]) {
@@ -49,8 +46,8 @@ static const char *tally_path_of(const struct data_file *file, char path_out[TAL
 static bool find_complete(struct henge_transfers *transfers, struct ranges *complete) {
     struct memory *memory = &transfers->memory;
     return !transfers->disk.is_covered ||
-           (ranges_unite(complete, memory, &transfers->had) &&
-            ranges_intersect(complete, memory, &transfers->owns[HENGE_RING_CURRENT]) &&
+           (ranges_unite(complete, memory, &transfers->holdings.complete) &&
+            ranges_intersect(complete, memory, &transfers->holdings.owns[HENGE_RING_CURRENT]) &&
             ranges_unite(complete, memory, &transfers->disk.claim));
 }
 
@@ -58,8 +55,8 @@ static void save(struct henge_transfers *transfers) {
     char suffix[SUFFIX_BYTES];
     char path[DATA_PATH_BYTES];
     const struct data_file file = file_of(transfers, suffix);
-    transfers->save_ns = TIME_NEVER;
-    if (file.directory[0] == '\0' || transfers->start_ring != NULL) {
+    schedule_saved(&transfers->schedule);
+    if (file.directory[0] == '\0' || !ownership_has_begun(transfers)) {
         return; /* there is no data_dir, or nothing has happened yet */
     }
     struct ranges complete = {0};
@@ -81,35 +78,49 @@ static void save(struct henge_transfers *transfers) {
         char tally_path[TALLY_PATH_BYTES];
         (void)data_file_path(&file, path);
         (void)unlink(transfers->disk.id == 0 ? path : tally_path_of(&file, tally_path));
-        transfers->save_ns = transfers->now_ns + RETRY_NS;
+        schedule_save_failed(&transfers->schedule, transfers->now_ns);
     }
-    if (!is_saved && !transfers->has_save_failed) {
+    if (!is_saved && !transfers->saving.has_failed) {
         char text[128];
         log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: cannot write %s: %s; retrying every second. Until that succeeds, a restart "
                   "forgets which members hold data",
                   file.name, path, strerror_r(reason, text, sizeof(text)));
     }
-    unsaved_files_note(&transfers->env->counters->unsaved, &transfers->has_save_failed,
+    unsaved_files_note(&transfers->env->counters->unsaved, &transfers->saving.has_failed,
                        is_saved ? 0 : reason);
 }
 
 void state_file_step(struct henge_transfers *transfers) {
-    if (transfers->save_ns <= transfers->now_ns) {
+    if (transfers->schedule.save_ns <= transfers->now_ns) {
         save(transfers);
     }
     /* A ring that moves a range is saved in the same poll; any other needs no saving. */
-    if (transfers->tally >= 0 && !transfers->has_save_failed &&
-        transfers->rings_saved != transfers->rings_taken) {
-        transfers->rings_saved = transfers->rings_taken;
-        ring_tally_saved(transfers->tally, transfers->rings_saved);
+    if (transfers->saving.tally >= 0 && !transfers->saving.has_failed &&
+        transfers->saving.rings_number != transfers->rings.number) {
+        transfers->saving.rings_number = transfers->rings.number;
+        ring_tally_saved(transfers->saving.tally, transfers->saving.rings_number);
+    }
+}
+
+void state_file_init(struct henge_transfers *transfers) {
+    transfers->saving.tally = -1;
+}
+
+void state_file_detach(struct henge_transfers *transfers) {
+    unsaved_files_note(&transfers->env->counters->unsaved, &transfers->saving.has_failed, 0);
+}
+
+void state_file_deinit(struct henge_transfers *transfers) {
+    if (transfers->saving.tally >= 0) {
+        close(transfers->saving.tally);
     }
 }
 
 /* --- Loading --- */
 
 /* The bytes of a file, and a reader that begins after its format. */
-struct content {
+struct file_content {
     uint8_t *bytes;
     size_t size;
     struct bytes_reader reader;
@@ -118,10 +129,10 @@ struct content {
 /* Release the bytes even after a failure. Fails with HENGE_NOT_FOUND, HENGE_CORRUPT or
  * HENGE_NO_MEMORY. */
 static enum henge_status content_read(struct memory *memory, const struct data_file *file,
-                                      struct content *content) {
+                                      struct file_content *content) {
     char path[DATA_PATH_BYTES];
     const size_t size = file->directory[0] == '\0' ? 0 : data_file_size(file);
-    *content = (struct content){.size = size};
+    *content = (struct file_content){.size = size};
     FILE *in = size == 0 ? NULL : fopen(data_file_path(file, path), "re");
     if (in == NULL) {
         return size == 0 ? HENGE_NOT_FOUND : HENGE_CORRUPT;
@@ -137,7 +148,7 @@ static enum henge_status content_read(struct memory *memory, const struct data_f
 
 static enum henge_status load(struct henge_transfers *transfers, const struct data_file *file,
                               bool has_quorum_writes, struct previous_run *run_out) {
-    struct content content;
+    struct file_content content;
     enum henge_status status = content_read(&transfers->memory, file, &content);
     if (status == HENGE_OK) {
         status = state_format_decode(transfers, content.reader, has_quorum_writes, run_out);
@@ -150,7 +161,7 @@ enum henge_status state_file_ring(struct memory *memory, const struct henge_conf
                                   struct henge_ring **ring_out, uint32_t *replicas_out) {
     char suffix[SUFFIX_BYTES];
     const struct data_file file = file_named(config, 0, 0, suffix);
-    struct content content;
+    struct file_content content;
     enum henge_status status = content_read(memory, &file, &content);
     *ring_out = NULL;
     if (status == HENGE_OK) {
@@ -164,24 +175,13 @@ enum henge_status state_file_ring(struct memory *memory, const struct henge_conf
 static void resume_disk(struct henge_transfers *transfers,
                         const struct henge_transfers_options *options, uint64_t generation,
                         const struct previous_run *run, bool is_valid) {
-    struct own_disk *disk = &transfers->disk;
-    const bool is_same = is_valid && disk->id != 0 && !options->is_empty && !options->is_restored;
-    disk->is_covered = options->is_empty || options->is_restored ||
-                       (is_same && disk->is_covered && run->has_same_replicas);
-    disk->is_restored =
-        !options->is_empty && (options->is_restored || (is_same && disk->is_restored));
-    disk->was_owner = !options->is_empty && (!is_same || disk->was_owner || !run->has_all_rings);
-    if (!is_same) {
-        disk->id = max_of(disk->id + 1, generation);
-        disk->is_new = true;
-        disk->standing = STANDING_TRUSTED;
-    } else if (disk->standing != STANDING_REFUSED && disk->standing != STANDING_DISCARDING) {
-        disk->standing = disk->is_covered ? STANDING_CHECKING : STANDING_TRUSTED;
-    }
-    /* The witnesses take it that a member that is up follows the rings. */
-    if (disk->standing != STANDING_CHECKING || !run->has_all_rings) {
-        ranges_clear(&disk->claim, &transfers->memory);
-    }
+    const struct disk_start start = {.generation = generation,
+                                     .is_empty = options->is_empty,
+                                     .is_restored = options->is_restored,
+                                     .has_state = is_valid,
+                                     .has_same_replicas = run->has_same_replicas,
+                                     .has_all_rings = run->has_all_rings};
+    const bool is_same = disk_resume(&transfers->disk, &start);
     const bool has_seen_all = is_same && run->has_same_replicas && run->has_all_rings;
     for (uint32_t i = 0; !has_seen_all && i < transfers->peers.count; i++) {
         witness_abstain(transfers, transfers->peers.all[i]);
@@ -190,20 +190,18 @@ static void resume_disk(struct henge_transfers *transfers,
 
 /* Applying the first ring then hands off everything that is stored but not owned. */
 static bool resume_content(struct henge_transfers *transfers, bool is_empty, bool is_known) {
-    transfers->has_had_peers = transfers->peers.count > 1;
-    transfers->is_content_unknown = !is_empty && !is_known && !MUTANT(RESTART_FORGETS);
-    transfers->is_content_restored = !is_empty && !MUTANT(RESTART_FORGETS);
-    ranges_clear(&transfers->owned, &transfers->memory);
-    if (is_empty) {
-        ranges_clear(&transfers->stored, &transfers->memory);
+    enum content content = is_known ? CONTENT_RESTORED : CONTENT_UNKNOWN;
+    if (is_empty || MUTANT(RESTART_FORGETS)) {
+        content = CONTENT_KNOWN;
     }
+    roster_resume(transfers);
     /* The saved debts are meaningless without the data, and are recomputed if the content is
      * unknown. */
-    for (uint32_t i = 0; (is_empty || transfers->is_content_unknown) && i < transfers->peers.count;
+    for (uint32_t i = 0; (is_empty || content == CONTENT_UNKNOWN) && i < transfers->peers.count;
          i++) {
-        ranges_clear(&transfers->peers.all[i]->debt, &transfers->memory);
+        debts_cancel(transfers, transfers->peers.all[i]);
     }
-    return ranges_unite(&transfers->owned, &transfers->memory, &transfers->stored);
+    return holdings_resume(&transfers->holdings, is_empty, content);
 }
 
 enum henge_status state_file_load(struct henge_transfers *transfers,
@@ -213,7 +211,6 @@ enum henge_status state_file_load(struct henge_transfers *transfers,
     char path[DATA_PATH_BYTES];
     const struct data_file file = file_of(transfers, suffix);
     struct previous_run run = {.has_all_rings = true};
-    transfers->disk.standing = STANDING_TRUSTED;
     const enum henge_status status = file.directory[0] == '\0' || MUTANT(RESTART_FORGETS)
                                          ? HENGE_NOT_FOUND
                                          : load(transfers, &file, options->has_quorum_writes, &run);
@@ -229,7 +226,8 @@ enum henge_status state_file_load(struct henge_transfers *transfers,
     }
     if (file.directory[0] != '\0') {
         char tally_path[TALLY_PATH_BYTES];
-        transfers->tally = ring_tally_open(tally_path_of(&file, tally_path), &run.has_all_rings);
+        transfers->saving.tally =
+            ring_tally_open(tally_path_of(&file, tally_path), &run.has_all_rings);
     }
     bool is_known = status == HENGE_OK && run.has_same_replicas && run.is_last && run.has_all_rings;
     if (options->has_quorum_writes) {

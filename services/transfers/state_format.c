@@ -35,17 +35,18 @@ static void put_ranges(struct bytes_writer *writer, const struct ranges *ranges)
 
 /* The next ring is left out if it is the current one. */
 static size_t ring_bytes(const struct henge_transfers *transfers, enum henge_ring_which which) {
-    const struct henge_ring *ring = transfers->rings[which];
-    return which == HENGE_RING_NEXT && ring == transfers->rings[HENGE_RING_CURRENT]
+    const struct henge_ring *ring = transfers->rings.of[which];
+    return which == HENGE_RING_NEXT && ring == transfers->rings.of[HENGE_RING_CURRENT]
                ? 0
                : henge_ring_saved_bytes(ring);
 }
 
 size_t state_format_bytes_max(const struct henge_transfers *transfers,
                               const struct ranges *complete) {
-    size_t bytes = 64 + ring_bytes(transfers, HENGE_RING_CURRENT) +
-                   ring_bytes(transfers, HENGE_RING_NEXT) + ranges_bytes(&transfers->stored) +
-                   ranges_bytes(&transfers->deleted) + DISK_RECORD_BYTES + ranges_bytes(complete);
+    size_t bytes =
+        64 + ring_bytes(transfers, HENGE_RING_CURRENT) + ring_bytes(transfers, HENGE_RING_NEXT) +
+        ranges_bytes(&transfers->holdings.stored) + ranges_bytes(&transfers->holdings.deleted) +
+        DISK_RECORD_BYTES + ranges_bytes(complete);
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
         bytes += 16 + HENGE_NAME_BYTES + ranges_bytes(&peer->holds) + ranges_bytes(&peer->debt) +
@@ -92,14 +93,14 @@ bool state_format_encode(const struct henge_transfers *transfers, const struct r
     for (enum henge_ring_which which = 0; which <= HENGE_RING_NEXT; which++) {
         const size_t size = ring_bytes(transfers, which);
         bytes_put_u32(writer, (uint32_t)size);
-        if (size > 0 && henge_ring_save(transfers->rings[which], &transfers->memory.allocator,
+        if (size > 0 && henge_ring_save(transfers->rings.of[which], &transfers->memory.allocator,
                                         writer->at, size) != HENGE_OK) {
             return false;
         }
         writer->at += size;
     }
-    put_ranges(writer, &transfers->stored);
-    put_ranges(writer, &transfers->deleted);
+    put_ranges(writer, &transfers->holdings.stored);
+    put_ranges(writer, &transfers->holdings.deleted);
     bytes_put_u32(writer, transfers->peers.count - 1);
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
@@ -149,8 +150,38 @@ static enum henge_status get_ranges(struct bytes_reader *reader, struct memory *
     return reader->failed ? HENGE_CORRUPT : HENGE_OK;
 }
 
+static enum henge_status get_stored(struct henge_transfers *transfers,
+                                    struct bytes_reader *reader) {
+    struct ranges stored = {0};
+    enum henge_status status = get_ranges(reader, &transfers->memory, &stored);
+    if (status == HENGE_OK) { /* the recently deleted ranges may still be stored, too */
+        status = get_ranges(reader, &transfers->memory, &stored);
+    }
+    const bool has_memory = holdings_store(&transfers->holdings, &stored);
+    ranges_clear(&stored, &transfers->memory);
+    return has_memory ? status : HENGE_NO_MEMORY;
+}
+
+static enum henge_status get_peer_ranges(struct henge_transfers *transfers,
+                                         struct bytes_reader *reader, struct store_peer *peer,
+                                         bool is_owed_all) {
+    struct ranges holds = {0}, debt = {0};
+    enum henge_status status = get_ranges(reader, &transfers->memory, &holds);
+    if (status == HENGE_OK) {
+        status = get_ranges(reader, &transfers->memory, &debt);
+    }
+    bool has_memory = debts_restore(transfers, peer, &debt, is_owed_all);
+    for (uint32_t i = 0; has_memory && i < holds.count; i++) {
+        has_memory = peer_table_add_holds(&transfers->peers, peer, holds.all[i]);
+    }
+    ranges_clear(&holds, &transfers->memory);
+    ranges_clear(&debt, &transfers->memory);
+    return has_memory ? status : HENGE_NO_MEMORY;
+}
+
 static enum henge_status get_peer(struct henge_transfers *transfers, struct bytes_reader *reader) {
     char name[HENGE_NAME_BYTES];
+    struct saved_peer saved;
     if (!store_name_get(reader, name) || strcmp(name, transfers->self->name) == 0) {
         return HENGE_CORRUPT;
     }
@@ -158,66 +189,61 @@ static enum henge_status get_peer(struct henge_transfers *transfers, struct byte
     if (peer == NULL) {
         return HENGE_NO_MEMORY;
     }
-    peer->generation = bytes_get_u64(reader);
-    peer->instance = bytes_get_u32(reader);
+    saved.generation = bytes_get_u64(reader);
+    saved.instance = bytes_get_u32(reader);
     const uint8_t flags = bytes_get_u8(reader);
-    peer->is_out = (flags & PEER_OUT) != 0;
-    peer->had_store = (flags & PEER_HAD_STORE) != 0;
-    peer->marker.is_clear = (flags & PEER_CLEAR) != 0;
-    enum henge_status status = get_ranges(reader, &transfers->memory, &peer->holds);
-    if (peer->holds.count > 0) { /* puts it on the list of holders */
-        (void)peer_table_add_holds(&transfers->peers, peer, peer->holds.all[0]);
-    }
-    if (status == HENGE_OK) {
-        status = get_ranges(reader, &transfers->memory, &peer->debt);
-    }
-    peer->serial = ++transfers->clock;
-    if ((flags & PEER_OWED_ALL) != 0) {
-        debts_owe_all(transfers, peer);
-    }
-    return status;
+    saved.is_out = (flags & PEER_OUT) != 0;
+    saved.had_store = (flags & PEER_HAD_STORE) != 0;
+    saved.is_clear = (flags & PEER_CLEAR) != 0;
+    roster_restore(peer, &saved);
+    return get_peer_ranges(transfers, reader, peer, (flags & PEER_OWED_ALL) != 0);
 }
 
 static enum henge_status get_peer_disk(struct henge_transfers *transfers,
                                        struct bytes_reader *reader) {
     struct store_peer *peer = peer_table_find(&transfers->peers, bytes_get_u64(reader));
+    struct peer_disk saved = {0};
     if (peer == NULL || peer == transfers->self) {
         return HENGE_CORRUPT;
     }
-    peer->disk.id = bytes_get_u64(reader);
-    peer->disk.generation = bytes_get_u64(reader);
-    peer->disk.checks = bytes_get_u8(reader);
+    saved.id = bytes_get_u64(reader);
+    saved.generation = bytes_get_u64(reader);
+    saved.checks = bytes_get_u8(reader);
     const uint8_t fate = bytes_get_u8(reader);
     reader->failed |= fate > FATE_RETIRED;
-    peer->disk.fate = reader->failed ? FATE_HOLDER : (enum disk_fate)fate;
+    saved.fate = reader->failed ? FATE_HOLDER : (enum disk_fate)fate;
     const uint8_t flags = bytes_get_u8(reader);
-    peer->disk.is_uncovered = (flags & OTHER_UNCOVERED) != 0;
-    peer->disk.missed_lapses = (flags & OTHER_MISSED_LAPSES) != 0;
-    peer->disk.is_restored = (flags & OTHER_RESTORED) != 0;
-    peer->disk.is_removed = (flags & OTHER_REMOVED) != 0;
-    return get_ranges(reader, &transfers->memory, &peer->disk.lapsed);
+    saved.is_uncovered = (flags & OTHER_UNCOVERED) != 0;
+    saved.missed_lapses = (flags & OTHER_MISSED_LAPSES) != 0;
+    saved.is_restored = (flags & OTHER_RESTORED) != 0;
+    saved.is_removed = (flags & OTHER_REMOVED) != 0;
+    const enum henge_status status = get_ranges(reader, &transfers->memory, &saved.lapsed);
+    witness_restore(transfers, peer, &saved);
+    return status;
 }
 
 static enum henge_status get_disks(struct henge_transfers *transfers, struct bytes_reader *reader) {
-    struct own_disk *own = &transfers->disk;
+    struct own_disk saved = {0};
     if (reader->at == reader->end) { /* it was written without the option */
         for (uint32_t i = 0; i < transfers->peers.count; i++) {
-            transfers->peers.all[i]->disk.is_uncovered = transfers->peers.all[i]->had_store;
+            struct store_peer *peer = transfers->peers.all[i];
+            witness_restore(transfers, peer, &(struct peer_disk){.is_uncovered = peer->had_store});
         }
         return HENGE_OK;
     }
-    own->id = bytes_get_u64(reader);
-    own->trusted_generation = bytes_get_u64(reader);
+    saved.id = bytes_get_u64(reader);
+    saved.trusted_generation = bytes_get_u64(reader);
     const uint8_t standing = bytes_get_u8(reader);
     const uint8_t flags = bytes_get_u8(reader);
     reader->failed |= standing > STANDING_TRUSTED;
-    own->standing = reader->failed ? STANDING_TRUSTED : (enum standing)standing;
-    own->is_covered = (flags & DISK_COVERED) != 0;
-    own->is_new = (flags & DISK_NEW) != 0;
-    own->is_restored = (flags & DISK_RESTORED) != 0;
-    own->was_owner = (flags & DISK_PENDING) == 0;
-    own->is_superseded = (flags & DISK_SUPERSEDED) != 0;
-    enum henge_status status = get_ranges(reader, &transfers->memory, &own->claim);
+    saved.standing = reader->failed ? STANDING_TRUSTED : (enum standing)standing;
+    saved.is_covered = (flags & DISK_COVERED) != 0;
+    saved.is_new = (flags & DISK_NEW) != 0;
+    saved.is_restored = (flags & DISK_RESTORED) != 0;
+    saved.was_owner = (flags & DISK_PENDING) == 0;
+    saved.is_superseded = (flags & DISK_SUPERSEDED) != 0;
+    enum henge_status status = get_ranges(reader, &transfers->memory, &saved.claim);
+    disk_restore(&transfers->disk, &saved);
     for (uint32_t count = bytes_get_u32(reader); count > 0 && status == HENGE_OK; count--) {
         status = get_peer_disk(transfers, reader);
     }
@@ -237,19 +263,18 @@ static enum henge_status get_ring(struct henge_transfers *transfers, struct byte
 
 static enum henge_status adopt_rings(struct henge_transfers *transfers,
                                      struct bytes_reader *reader) {
-    struct henge_ring *current = NULL;
+    struct henge_ring *current = NULL, *next = NULL;
     enum henge_status status = get_ring(transfers, reader, &current);
     if (status == HENGE_OK) {
-        status =
-            current == NULL ? HENGE_CORRUPT : get_ring(transfers, reader, &transfers->start_next);
+        status = current == NULL ? HENGE_CORRUPT : get_ring(transfers, reader, &next);
     }
-    const struct store_rings rings = {
-        .ring = {current, transfers->start_next != NULL ? transfers->start_next : current}};
-    if (status == HENGE_OK && !ownership_change(transfers, &rings)) {
+    if (status == HENGE_OK && !ownership_restore(transfers, current, next)) {
         status = HENGE_NO_MEMORY;
     }
-    henge_ring_destroy(status == HENGE_OK ? transfers->start_ring : current);
-    transfers->start_ring = status == HENGE_OK ? current : transfers->start_ring;
+    if (status != HENGE_OK) {
+        henge_ring_destroy(current);
+        henge_ring_destroy(next);
+    }
     return status;
 }
 
@@ -261,8 +286,8 @@ enum henge_status state_format_decode(struct henge_transfers *transfers, struct 
     const uint64_t previous_generation = transfers->env->previous_generation;
     run_out->is_last = bytes_get_u64(&reader) >= previous_generation && previous_generation != 0;
     enum henge_status status = adopt_rings(transfers, &reader);
-    for (int i = 0; i < 2 && status == HENGE_OK; i++) { /* stored, and recently deleted */
-        status = get_ranges(&reader, &transfers->memory, &transfers->stored);
+    if (status == HENGE_OK) {
+        status = get_stored(transfers, &reader);
     }
     for (uint32_t count = bytes_get_u32(&reader); count > 0 && status == HENGE_OK; count--) {
         status = get_peer(transfers, &reader);

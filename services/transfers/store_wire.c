@@ -22,14 +22,21 @@ void store_header_put(struct bytes_writer *writer, const struct store_header *he
     bytes_put_u32(writer, header->to);
     bytes_put_u32(writer, header->from);
     bytes_put_u8(writer, header->kind);
-    bytes_put_u64(writer, header->serial);
-    bytes_put_u64(writer, header->round);
+    bytes_put_u64(writer, header->words[0]);
+    bytes_put_u64(writer, header->words[1]);
     bytes_put_u16(writer, header->count);
 }
 
 void store_entry_put(struct bytes_writer *writer, uint8_t kind, const struct store_entry *entry) {
-    bytes_put_u64(writer, entry->range.first);
-    bytes_put_u64(writer, entry->range.last);
+    if (kind == STORE_MARKERS) {
+        bytes_put_u32(writer, entry->marker.name_id);
+        bytes_put_u32(writer, entry->marker.instance);
+        bytes_put_u32(writer, entry->marker.digest);
+        bytes_put_u32(writer, entry->marker.is_clear);
+    } else {
+        bytes_put_u64(writer, entry->words[0]);
+        bytes_put_u64(writer, entry->words[1]);
+    }
     if (kind == STORE_ANSWER) {
         bytes_put_u8(writer, entry->flags);
         bytes_put_u8(writer, entry->holders_count);
@@ -41,8 +48,15 @@ void store_entry_put(struct bytes_writer *writer, uint8_t kind, const struct sto
 }
 
 bool store_entry_get(struct bytes_reader *reader, uint8_t kind, struct store_entry *entry_out) {
-    entry_out->range.first = bytes_get_u64(reader);
-    entry_out->range.last = bytes_get_u64(reader);
+    if (kind == STORE_MARKERS) {
+        entry_out->marker.name_id = bytes_get_u32(reader);
+        entry_out->marker.instance = bytes_get_u32(reader);
+        entry_out->marker.digest = bytes_get_u32(reader);
+        entry_out->marker.is_clear = bytes_get_u32(reader);
+    } else {
+        entry_out->words[0] = bytes_get_u64(reader);
+        entry_out->words[1] = bytes_get_u64(reader);
+    }
     entry_out->flags = kind == STORE_ANSWER ? bytes_get_u8(reader) : 0;
     entry_out->holders_count = kind == STORE_ANSWER ? bytes_get_u8(reader) : 0;
     if (entry_out->holders_count > ANSWER_HOLDERS_MAX) {
@@ -62,8 +76,8 @@ bool store_message_check(struct bytes_reader *reader, struct store_header *heade
     header_out->to = bytes_get_u32(reader);
     header_out->from = bytes_get_u32(reader);
     header_out->kind = bytes_get_u8(reader);
-    header_out->serial = bytes_get_u64(reader);
-    header_out->round = bytes_get_u64(reader);
+    header_out->words[0] = bytes_get_u64(reader);
+    header_out->words[1] = bytes_get_u64(reader);
     header_out->count = bytes_get_u16(reader);
     struct bytes_reader entries = *reader;
     struct store_entry entry;

@@ -7,8 +7,8 @@
  *     u32  receiver's instance
  *     u32  sender's instance
  *     u8   kind
- *     u64  the holder's serial number for this owner
- *     u64  the asking store's round
+ *     u64  first word; see struct store_header
+ *     u64  second word
  *     u16  entries; each starts with u64 first hash, u64 last hash (kinds 1 to 4, and 10)
  *          or u64 name hash, u64 generation (kinds 5 and 6)
  *          or u32 name, u32 instance, u32 digest, u32 clear (kind 8)
@@ -24,20 +24,17 @@
  *     5 MISSING  The sender is waiting for these members; sent every second to a random store. A
  *                drained member names itself to confirm that its handoff is known.
  *     6 OUT      The reply: these members were evicted or have handed off.
- *     7 GET_MARKERS  Requests a node's unlisted markers. The receiver's instance is 0, the serial
- *                is the id of a role, and the only entry is zero.
- *     8 MARKERS  The reply, from a store of that role. The serial is the payload version of the
- *                sender's record, and the round is the number of markers.
+ *     7 GET_MARKERS  Requests a node's unlisted markers for a role. The receiver's instance is 0,
+ *                and the only entry is zero.
+ *     8 MARKERS  The reply, from a store of that role.
  *
  * The remaining kinds pass only between stores with has_quorum_writes (disk.h).
  *
- *     9 CHECK    What do you know about my disk? The serial is the hash from which to list lapses.
- *    10 TESTIMONY  The reply. The serial is an enum finding. The first entry is the range that the
- *                datagram covers, and the others are the lapses in it.
- *    11 REFILLED  Have you done your part to refill this disk's ranges? The serial is a hash of the
- *                fingerprints of both rings.
- *    12 FATE     The serial is the disk's enum disk_fate. With the round of a REFILLED, it says
- *                yes to that; otherwise the round is 0. */
+ *     9 CHECK    What do you know about my disk?
+ *    10 TESTIMONY  The reply. The first entry is the range that the datagram covers, and the others
+ *                are the lapses in it.
+ *    11 REFILLED  Have you done your part to refill this disk's ranges?
+ *    12 FATE     What has become of this disk. It can also say yes to a REFILLED. */
 #ifndef SERVICES_TRANSFERS_STORE_WIRE_H
 #define SERVICES_TRANSFERS_STORE_WIRE_H
 
@@ -73,17 +70,64 @@ enum { ANSWER_HOLDERS_MAX = 4, STORE_MESSAGE_BYTES_MAX = 1500 };
 struct store_header {
     uint32_t to, from; /* instances */
     uint8_t kind;
-    uint64_t serial; /* OFFER, RECEIPT, ANSWER: the holder's serial for this owner */
-    uint64_t round;  /* ASK, ANSWER: the clock of the asking store */
-    uint16_t count;  /* of entries */
+    uint16_t count; /* of entries */
+    /* Each kind names the words in the order in which they are sent. A reply repeats the round of
+     * its question. The receiver ignores any other word. */
+    union {
+        uint64_t words[2];
+        struct {
+            uint64_t serial; /* the holder's, for this owner */
+        } offer, receipt;
+        struct {
+            uint64_t unused;
+            uint64_t round;
+        } ask;
+        struct {
+            uint64_t serial; /* as in an offer */
+            uint64_t round;
+        } answer;
+        struct {
+            uint64_t role_id;
+        } get_markers;
+        struct {
+            uint64_t payload_version; /* of the sender's record */
+            uint64_t total;           /* how many markers it has */
+        } markers;
+        struct {
+            uint64_t lapses_from; /* the hash from which to list them */
+            uint64_t round;
+        } check;
+        struct {
+            uint64_t finding; /* enum finding */
+            uint64_t round;
+        } testimony;
+        struct {
+            uint64_t rings; /* a hash of the fingerprints of both */
+            uint64_t round;
+        } refilled;
+        struct {
+            uint64_t fate;            /* enum disk_fate */
+            uint64_t confirmed_round; /* of the REFILLED to which it says yes, or 0 */
+        } fate;
+    };
 };
 
 struct store_entry {
     union {
-        struct range range;
+        uint64_t words[2];
+        struct range range; /* OFFER, RECEIPT, ASK, ANSWER, TESTIMONY */
         struct {
             uint64_t id, generation;
         } member; /* MISSING, OUT */
+        struct {
+            uint32_t name_id, instance, digest, is_clear;
+        } marker; /* MARKERS */
+        struct {
+            uint64_t disk, trusted_generation;
+        } check; /* CHECK */
+        struct {
+            uint64_t member, id;
+        } disk; /* REFILLED, FATE */
     };
     /* ANSWER */
     uint8_t flags;

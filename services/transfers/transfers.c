@@ -34,7 +34,6 @@
 #include "henge/events.h"
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 enum { EVENTS_CAPACITY = 16 };
 /* How long a member with a saved refusal waits for its join, and how often it checks. */
@@ -84,7 +83,7 @@ static enum henge_status attach(struct henge_transfers *transfers, const char *n
                               .role = transfers->role,
                               .name = name,
                               .events = transfers->events,
-                              .awaits_data = transfers->awaits_data};
+                              .awaits_data = transfers->env->config->ring_await_data != 0};
     const enum henge_status status = store_call(transfers, &call);
     transfers->link = call.link;
     if (status == HENGE_OK && call.link->has_name_clash) {
@@ -114,7 +113,7 @@ static bool may_have_place(const struct henge_transfers *transfers) {
  * not if another disk has a place under its name. Only the cluster's ring shows that, and the join
  * that delivers it may still be in progress. */
 static bool must_withdraw(const struct henge_transfers *transfers) {
-    if (!disk_is_withdrawing(transfers)) {
+    if (!disk_is_withdrawing(&transfers->disk)) {
         return false;
     }
     const uint64_t deadline_ns = env_now_ns(transfers->env) + PLACE_WAIT_NS;
@@ -151,26 +150,17 @@ static bool supports_quorum_writes(const struct henge_transfers *transfers) {
 
 static enum henge_status state_create(struct henge_transfers *transfers,
                                       struct henge_transfers_options options) {
-    const struct henge_ring_parameters parameters = {.size_bytes = sizeof(parameters),
-                                                     .allocator = &transfers->memory.allocator};
     transfers->self = peer_table_get(&transfers->peers, transfers->env->config->name);
-    transfers->fetches = memory_alloc_array(&transfers->memory, transfers->fetches_max,
-                                            sizeof(struct fetch), HENGE_MEMORY_CORE);
-    if (transfers->self == NULL || transfers->fetches == NULL ||
-        henge_ring_build(&parameters, NULL, 0, &transfers->start_ring) != HENGE_OK) {
+    if (transfers->self == NULL || !fetches_init(transfers) || !ownership_init(transfers)) {
         return HENGE_NO_MEMORY;
     }
-    transfers->rings[HENGE_RING_CURRENT] = transfers->rings[HENGE_RING_NEXT] =
-        transfers->start_ring;
     options.has_quorum_writes = options.has_quorum_writes && supports_quorum_writes(transfers);
     const enum henge_status status =
         state_file_load(transfers, &options, own_generation(transfers));
     if (status == HENGE_CONFLICT) {
         report_refusal(transfers);
     }
-    transfers->disk.must_delete = transfers->disk.standing == STANDING_DISCARDING;
-    atomic_init(&transfers->state, disk_is_admitted(transfers) ? HENGE_TRANSFERS_INCOMPLETE
-                                                               : HENGE_TRANSFERS_CHECKING);
+    complete_begin(transfers);
     return status;
 }
 
@@ -219,11 +209,12 @@ enum henge_status henge_transfers_create(struct henge_node *node,
             options.has_quorum_writes && options.replicas > 4 ? (options.replicas + 1) / 2 : 2;
         transfers->fetches_max = options.fetches_max;
         transfers->omits_arrived = options.omits_arrived;
-        transfers->awaits_data = transfers->env->config->ring_await_data != 0;
-        transfers->settled_ns = transfers->tidy_ns = TIME_NEVER;
-        transfers->tally = -1;
         transfers->settle_ns = options.settle_ms * NS_PER_MS;
-        transfers->keep_ns = options.keep_ms * NS_PER_MS;
+        transfers->holdings = holdings_of(&transfers->memory, &transfers->schedule);
+        transfers->disk = disk_of(&transfers->memory, &transfers->schedule);
+        transfers->release = release_of(options.keep_ms * NS_PER_MS);
+        settled_init(transfers);
+        state_file_init(transfers);
         memcpy(transfers->role, options.role, strlen(options.role) + 1);
         status = open(transfers, &options);
     }
@@ -256,7 +247,7 @@ static void detach(struct henge_transfers *transfers) {
     if (transfers->is_open) {
         progress_end(transfers);
     }
-    unsaved_files_note(&transfers->env->counters->unsaved, &transfers->has_save_failed, 0);
+    state_file_detach(transfers);
     store_notes_clear(&transfers->outgoing, transfers->env->memory);
     (void)store_call(transfers, &call);
 }
@@ -273,22 +264,16 @@ void henge_transfers_destroy(struct henge_transfers *transfers) {
     if (transfers->reader != NULL) {
         henge_reader_destroy(transfers->reader);
     }
-    struct ranges *sets[] = {&transfers->owns[0],  &transfers->owns[1], &transfers->owned,
-                             &transfers->had,      &transfers->stored,  &transfers->uncontested,
-                             &transfers->begun,    &transfers->stalled, &transfers->deleted,
-                             &transfers->outdated, &transfers->settled, &transfers->disk.claim};
-    for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++) {
-        ranges_clear(sets[i], memory);
-    }
-    if (transfers->tally >= 0) {
-        close(transfers->tally);
-    }
+    holdings_deinit(&transfers->holdings);
+    disk_deinit(&transfers->disk);
+    debts_deinit(transfers);
+    inquiries_deinit(transfers);
+    settled_withdraw(transfers);
+    state_file_deinit(transfers);
     complete_destroy(transfers);
     peer_table_deinit(&transfers->peers);
-    henge_ring_destroy(transfers->start_ring);
-    henge_ring_destroy(transfers->start_next);
-    memory_release(memory, transfers->fetches, transfers->fetches_max * sizeof(struct fetch),
-                   HENGE_MEMORY_CORE);
+    ownership_deinit(transfers);
+    fetches_deinit(transfers);
     memory_init(&last, &memory->allocator);
     store_notes_clear(&transfers->outgoing, &last);
     memory_release(&last, transfers, sizeof(*transfers), HENGE_MEMORY_CORE);
@@ -299,7 +284,7 @@ int henge_transfers_fd(const struct henge_transfers *transfers) {
 }
 
 bool henge_transfers_has(const struct henge_transfers *transfers, uint64_t after, uint64_t until) {
-    return ranges_have_interval(&transfers->had, after, until);
+    return ranges_have_interval(&transfers->holdings.complete, after, until);
 }
 
 bool henge_transfers_sees_majority(const struct henge_transfers *transfers) {
@@ -326,8 +311,9 @@ size_t henge_transfers_waits_for(struct henge_transfers *transfers, uint16_t *sl
     henge_reader_begin(transfers->reader, &view);
     const struct henge_ring *next = ring_of(transfers, view, HENGE_RING_NEXT);
     const uint64_t fingerprint = henge_ring_fingerprint(next);
-    const bool is_polled = transfers->start_ring == NULL &&
-                           fingerprint == henge_ring_fingerprint(transfers->rings[HENGE_RING_NEXT]);
+    const bool is_polled =
+        ownership_has_begun(transfers) &&
+        fingerprint == henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT]);
     size_t left = henge_ring_members_count(next);
     for (uint32_t slot = 0; left > 0 && slot < HENGE_NO_SLOT; slot++) {
         const char *name = henge_ring_name(next, slot);
@@ -352,22 +338,19 @@ size_t henge_transfers_waits_for(struct henge_transfers *transfers, uint16_t *sl
 
 static bool next_delete(struct henge_transfers *transfers, struct henge_transfer_event *event) {
     struct range range;
-    transfers->may_delete =
-        ranges_find_difference(&transfers->stored, &transfers->owned, 0, &range) &&
-        ranges_add(&transfers->deleted, &transfers->memory, range) &&
-        ranges_remove(&transfers->stored, &transfers->memory, range);
-    if (transfers->may_delete) {
-        transfers->deleted_ns = transfers->now_ns;
-        *event = (struct henge_transfer_event){
-            .type = HENGE_TRANSFER_DELETE, .after = range.first - 1, .until = range.last};
+    if (!holdings_delete_surplus(&transfers->holdings, transfers->now_ns, &range)) {
+        release_stop_deleting(&transfers->release);
+        return false;
     }
-    return transfers->may_delete;
+    *event = (struct henge_transfer_event){
+        .type = HENGE_TRANSFER_DELETE, .after = range.first - 1, .until = range.last};
+    return true;
 }
 
 static bool has_questions(const struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < INQUIRIES_MAX; i++) {
-        if (transfers->inquiries[i].state == INQUIRY_OPEN &&
-            transfers->inquiries[i].round > transfers->polled_clock) {
+        if (transfers->inquiries.all[i].state == INQUIRY_OPEN &&
+            transfers->inquiries.all[i].round > transfers->progress.polled_clock) {
             return true;
         }
     }
@@ -380,28 +363,30 @@ enum henge_status henge_transfers_next(struct henge_transfers *transfers,
         return HENGE_OK;
     }
     /* A crash must find the decision on disk, or the remaining keys would be read again. */
-    if (transfers->disk.must_delete && transfers->save_ns != 0 && !transfers->has_save_failed) {
-        transfers->disk.must_delete = false;
+    if (transfers->disk.must_delete && transfers->schedule.save_ns != 0 &&
+        !transfers->saving.has_failed) {
+        disk_deletion_issued(&transfers->disk);
         *event_out = (struct henge_transfer_event){
             .type = HENGE_TRANSFER_DELETE, .after = UINT64_MAX, .until = UINT64_MAX};
         return HENGE_OK;
     }
-    const bool gives_up_data = transfers->may_delete || transfers->drain == DRAIN_DONE;
+    const bool gives_up_data =
+        transfers->release.may_delete || transfers->release.drain == DRAIN_DONE;
     const bool is_safe =
-        gives_up_data && !transfers->must_retake && progress_is_up_to_date(transfers);
-    if (is_safe && transfers->may_delete && next_delete(transfers, event_out)) {
+        gives_up_data && !transfers->progress.must_retake && progress_is_up_to_date(transfers);
+    if (is_safe && transfers->release.may_delete && next_delete(transfers, event_out)) {
         return HENGE_OK;
     }
-    if (is_safe && transfers->drain == DRAIN_DONE) {
-        transfers->drain = DRAIN_REPORTED;
+    if (is_safe && transfers->release.drain == DRAIN_DONE) {
+        release_report_drained(&transfers->release);
         *event_out = (struct henge_transfer_event){.type = HENGE_TRANSFER_DRAINED};
         return HENGE_OK;
     }
-    if (transfers->may_fetch && transfers->may_have_work) {
-        transfers->may_have_work = fetches_next(transfers, event_out);
-        if (transfers->may_have_work) {
+    if (transfers->progress.may_fetch && schedule_has(&transfers->schedule, CHORE_FIND_FETCH)) {
+        if (fetches_next(transfers, event_out)) {
             return HENGE_OK;
         }
+        schedule_done(&transfers->schedule, CHORE_FIND_FETCH);
     }
     if ((gives_up_data && !is_safe) || has_questions(transfers)) {
         subscription_signal(transfers->events); /* the next poll has work */
@@ -424,7 +409,7 @@ enum henge_status henge_transfers_arrived(struct henge_transfers *transfers, uin
     if (fetch == NULL) {
         return HENGE_NOT_FOUND;
     }
-    transfers->may_have_work = true;
+    schedule_add(&transfers->schedule, CHORE_FIND_FETCH);
     if (!fetch_arrived(transfers, fetch)) {
         return HENGE_NO_MEMORY;
     }

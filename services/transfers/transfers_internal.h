@@ -15,13 +15,23 @@
  *
  * disk.h describes what has_quorum_writes adds.
  *
- * Each file calls only those listed before it:
+ * Every field has one owner, which alone writes it. The *objects* see nothing but their own state,
+ * so each can be read and tested by itself:
+ *
+ *     schedule.h       the work that is due: scans, saves and other chores
+ *     holdings.h       which ranges are owned, stored and complete
+ *     disk.h           the identity and standing of this store's disk
+ *     release.h        when data may be deleted, and when a drain is done
+ *     peer_table.h     the members, and what each may hold
+ *     source.h         what one peer has offered, and how much of that has been fetched
+ *
+ * The other files are *drivers*. Each writes only its own part of state.h, and changes the
+ * rest by calling its owner. A driver calls only those listed before it:
  *
  *     owners.c         looks up the owners of ranges
  *     debts.c          what each owner has yet to fetch from this member
  *     outgoing.c       builds datagrams
  *     witness.c        what has become of the other members' disks
- *     ownership.c      ring changes: owned ranges, debts and holders
  *     roster.c         membership changes: who is up, restarted or evicted
  *     inquiries.c      finds the sources of missing ranges
  *     fetches.c        FETCH and CANCELLED events, and arrivals
@@ -29,6 +39,7 @@
  *     coverage.c       whether the rules for quorum writes apply to that disk
  *     admission.c      whether this member's disk may be used, and is still complete
  *     retirement.c     when a removed member stops being a holder
+ *     ownership.c      ring changes: owned ranges, debts and holders
  *     settled.c        where no old data can come back
  *     exchange.c       messages to and from other stores
  *     complete.c       publishes the complete ranges to other threads
@@ -39,196 +50,18 @@
  *     own_marker.c     advertises that progress in the marker
  *     progress.c       henge_transfers_poll: input, output, drains and deletes
  *     transfers.c      the other public functions
+ *     verify.c         asserts the invariants, after every simulated poll
  *
  * Functions that return bool return false when out of memory, unless they say otherwise. */
 #ifndef SERVICES_TRANSFERS_TRANSFERS_INTERNAL_H
 #define SERVICES_TRANSFERS_TRANSFERS_INTERNAL_H
 
 #include "base/mutant.h"
-#include "core/service/service.h"
-#include "services/transfers/peer_table.h"
+#include "services/transfers/state.h"
 #include "services/transfers/store_wire.h"
-#include "henge/reader.h"
-#include "henge/transfers.h"
 
 /* How long the leave of a refused member gets, before the application is told to exit. */
 enum { WITHDRAWAL_MS = 1000 };
-/* Time for a drained member's last marker to spread before it leaves. */
-#define CLEAR_SPREADS_NS (250 * NS_PER_MS)
-enum { CANDIDATES_MAX = 16, INQUIRIES_MAX = 64 };
-
-/* A member that is asked about a range, and its answer. */
-struct candidate {
-    uint64_t id;
-    uint64_t serial;   /* ANSWER_OWED: of the offer */
-    uint32_t lifetime; /* of the peer, when it was asked */
-    uint8_t flags;     /* ANSWER_* */
-    enum { CANDIDATE_UNASKED = 0, CANDIDATE_ASKED, CANDIDATE_ANSWERED } state;
-};
-
-/* A range to fetch, and where from. */
-struct plan {
-    struct range range;
-    bool is_handoff;  /* its arrival does not make the range complete, as that of a fill does */
-    bool is_direct;   /* the first candidate is the only source */
-    bool needs_all;   /* no source is complete, so all holders must be read */
-    bool has_quorum;  /* this disk is covered, and enough current owners are complete */
-    bool is_degraded; /* some holders are down, and fewer than two sources are complete */
-    uint32_t candidates_count;
-    struct candidate candidates[CANDIDATES_MAX];
-};
-
-struct inquiry {
-    struct plan plan;
-    enum { INQUIRY_UNUSED = 0, INQUIRY_OPEN, INQUIRY_READY } state;
-    bool is_widened; /* to the successors of the owners, and to stores outside the ring */
-    uint64_t round;  /* older answers are ignored */
-    uint64_t ask_ns; /* when to repeat the question */
-};
-
-/* A plan that has been handed to the application. */
-struct fetch {
-    struct plan plan;
-    uint64_t id;       /* 0: unused */
-    bool is_cancelled; /* the application has not been notified yet */
-    /* What the application may have done, given the sources that it has been shown. */
-    bool had_choice;   /* it may have skipped a source */
-    bool was_degraded; /* it may have read fewer than two complete sources, and not all */
-    bool is_void;      /* it may have read nothing that counts */
-};
-
-struct complete_set;
-
-struct henge_transfers {
-    struct memory memory;
-    struct henge_node *node;
-    struct service_env *env;
-    struct henge_reader *reader;
-    struct henge_events *events;
-    struct store_link *link;
-    char role[HENGE_LABEL_BYTES]; /* empty: the rings of all members */
-    uint32_t replicas, fetches_max;
-    uint32_t sources_needed; /* complete copies that together have every acknowledged write */
-    uint64_t settle_ns, keep_ns;
-    bool omits_arrived;
-    uint64_t now_ns; /* of the last poll */
-    uint64_t clock;  /* source of serials and rounds */
-
-    /* ownership.c and debts.c */
-    struct henge_ring *start_ring;     /* the saved or an empty ring, until there is a newer one */
-    struct henge_ring *start_next;     /* the saved next ring, if that was another one */
-    const struct henge_ring *rings[2]; /* by enum henge_ring_which; lent by the link */
-    struct ranges owns[2];             /* the same */
-    struct ranges owned;               /* in either ring */
-    struct ranges had;                 /* owned and complete */
-    struct ranges stored;              /* everything that the application may store */
-    struct ranges uncontested;         /* had, and owed to at most one member */
-    struct ranges outdated;            /* their fills must start again, after a ring change */
-    bool is_content_unknown;           /* until the first ring: then everything counts as stored */
-    bool is_content_restored; /* `stored` rests on the state file, which may be out of date */
-    bool is_sweeping;         /* debts for unknown content are being added */
-    bool has_new_debts;       /* since `uncontested` was computed */
-    uint64_t sweep_ns;        /* when the next batch of them is due */
-    uint64_t changed_ns;      /* when a range last changed owners */
-    uint64_t fingerprint_ns;  /* when the fingerprint of the next ring last changed */
-    uint64_t released_view;   /* the first view without the ranges given up so far */
-    bool is_quiesced;         /* no reader uses a view before that */
-
-    /* roster.c */
-    struct peer_table peers;
-    struct store_peer *self;
-    uint64_t view_number; /* of the last scan; 0: scan again */
-    uint64_t scans;
-    uint64_t own_stores;            /* hash of this node's stores, on which the pairing depends */
-    struct store_unlisted unlisted; /* this node's markers, as of the last STORE_TAKE */
-    uint32_t absences;
-    bool has_shared_names; /* two members have had stores of the same name */
-    bool is_pending;       /* a member with a weight is not in the rings yet */
-    bool has_outsiders;    /* a store is up on a member that is not in the current ring */
-    bool has_legacy;       /* a member that is up predates handoffs */
-    bool has_had_peers;    /* another member has been known */
-    bool is_departing;     /* it is DRAINING, and outside the next ring */
-    bool missing_changed;  /* since they were last reported to the link */
-    bool reaches_holders;  /* most of the peers that own or hold a range are ALIVE */
-    _Atomic bool sees_majority;
-    uint32_t holders_missing; /* those that are down, and in neither ring */
-
-    /* Set when the rings or the holders change, and handled later in the same poll. */
-    bool must_replan;
-    bool has_newcomer;      /* an owner or holder has come up */
-    bool has_missed_writes; /* nothing is complete any more */
-
-    /* inquiries.c */
-    struct inquiry inquiries[INQUIRIES_MAX];
-    struct ranges begun;   /* had, being filled, inquired about, or deferred until retry_ns */
-    struct ranges stalled; /* a fill is not enough: offers for these are fetched as handoffs */
-    uint64_t plan_from;    /* all hashes below it are in `begun` */
-    bool can_open;         /* the last call left unused inquiries */
-    bool is_planned;       /* all hashes are in `begun` */
-    uint64_t retry_ns, retry_wait_ns;
-    uint64_t blocker; /* a holder that kept a range from being filled; 0: none */
-
-    /* fetches.c */
-    struct fetch *fetches;
-    bool may_have_work; /* false from an empty search until the next poll or arrival */
-    uint64_t last_id;
-    uint64_t arrived_ns;  /* of the last arrival */
-    uint32_t next_source; /* index of the peer whose offers are next */
-
-    struct own_disk disk;         /* admission.c */
-    struct retirement retirement; /* retirement.c */
-
-    /* settled.c */
-    struct ranges settled;
-    uint64_t situation, situation_due_ns; /* what that rests on, and when it has lasted enough */
-    uint64_t tidy_ns;                     /* since when this store is tidy; TIME_NEVER: it is not */
-
-    /* exchange.c */
-    struct store_notes outgoing;
-    uint64_t missing_ns; /* when to ask about missing members */
-    bool is_clear_known; /* a member of the next ring has seen this store's is_clear */
-
-    /* complete.c */
-    _Atomic(struct complete_set *) complete;
-    _Atomic(enum henge_transfers_state) state;
-    struct epoch_entry *retired;
-    bool had_grew;     /* which may be published a little later */
-    bool must_publish; /* `had` has shrunk, or the rings have changed */
-    uint64_t published_ns;
-
-    /* state_file.c */
-    uint64_t save_ns;      /* when the file must be written; 0: now; TIME_NEVER: it is current */
-    struct ranges deleted; /* recently deleted: the application may still be removing them */
-    uint64_t deleted_ns;
-    bool has_save_failed;
-    int tally; /* ring_tally.h; -1: none */
-    uint32_t rings_taken, rings_saved;
-
-    /* report.c */
-    uint64_t state_ns, blocked_ns, surplus_ns, minority_ns, checking_ns,
-        unsettled_ns;     /* when each is logged next */
-    uint64_t unserved_ns; /* since when handoffs of incomplete ranges have been due; 0: none is */
-    bool serves_all;      /* an owner has fetched a range that this member does not own */
-    char stalled_owners[HENGE_NAME_BYTES + 24]; /* as reported to the node */
-    uint8_t reported_percent;                   /* likewise */
-    uint64_t reported_blocker;
-    uint64_t reported_holders; /* a hash of the cause of holders_missing; 0: it does not hold */
-    bool has_reported_refusal, has_reported_discard;
-
-    /* own_marker.c and progress.c */
-    bool is_open;           /* henge_transfers_create has succeeded */
-    uint64_t polled_clock;  /* inquiries of later rounds have not been sent */
-    uint64_t idle_until_ns; /* a poll before then has nothing to do, unless there is input */
-    bool must_retake;       /* the last poll ran out of memory */
-    uint64_t arrived;       /* as announced */
-    bool awaits_data;       /* the node was asked to stay JOINING, or is configured to */
-    uint64_t settled_ns;    /* since when no data has to move; TIME_NEVER: some has to */
-    uint64_t views_delayed; /* the node's counter at the last poll */
-    uint64_t clear_ns;      /* when the marker began to say is_clear */
-    uint64_t announced_ns;  /* when the marker last changed */
-    bool may_fetch, may_delete;
-    enum { DRAIN_NONE = 0, DRAIN_DONE, DRAIN_REPORTED } drain;
-};
 
 /* Returns NULL if the node builds no ring for the role. */
 static inline const struct henge_ring *ring_of(const struct henge_transfers *transfers,
@@ -245,9 +78,9 @@ static inline enum henge_status store_call(struct henge_transfers *transfers,
     return node_call(transfers->node, &control);
 }
 
-/* For a change that only costs repeated work if a crash loses it. */
-static inline void save_soon(struct henge_transfers *transfers) {
-    transfers->save_ns = time_earlier(transfers->save_ns, transfers->now_ns + 2 * NS_PER_S);
+/* Returns a number for a serial or a round, which is higher than any before it. */
+static inline uint64_t clock_advance(struct henge_transfers *transfers) {
+    return ++transfers->clock;
 }
 
 /* owners.c */
@@ -268,10 +101,22 @@ bool for_each_piece(struct henge_transfers *transfers, const struct ranges *set,
 /* debts.c. The context of the two visitors is the new pair of rings. */
 piece_visitor owe_new_owners, owe_all_owners;
 void debts_owe_all(struct henge_transfers *transfers, struct store_peer *peer);
+/* The same for all peers, at a pace that a large cluster can bear. */
+void debts_owe_everyone(struct henge_transfers *transfers);
 /* Treats every range as stored, and as owed to its owners. */
 bool debts_assume_the_worst(struct henge_transfers *transfers);
 /* Turns is_owed_all into debts for the members that are up. */
 bool debts_step(struct henge_transfers *transfers);
+bool debts_restore(struct henge_transfers *transfers, struct store_peer *peer,
+                   const struct ranges *debt, bool is_owed_all);
+/* Call this after an offer. The next one starts at the hash `next_from`. */
+void debts_offered(const struct henge_transfers *transfers, struct store_peer *peer,
+                   uint64_t next_from);
+void debts_take_receipt(struct henge_transfers *transfers, struct store_peer *peer,
+                        struct range range);
+/* Drops the debts to the peer without a receipt, because they have become meaningless. */
+void debts_cancel(struct henge_transfers *transfers, struct store_peer *peer);
+void debts_deinit(struct henge_transfers *transfers);
 
 /* witness.c */
 /* Records that the peer has lost or gained a range of the current ring. */
@@ -285,17 +130,39 @@ void witness_abstain(struct henge_transfers *transfers, struct store_peer *peer)
 void witness_adopt(struct henge_transfers *transfers, struct store_peer *peer, uint64_t disk);
 /* Advances the fate of the peer's disk, if that is covered. */
 void witness_fate(struct henge_transfers *transfers, struct store_peer *peer, enum disk_fate fate);
+/* Adopts the saved record, and takes ownership of its lapses. */
+void witness_restore(struct henge_transfers *transfers, struct store_peer *peer,
+                     const struct peer_disk *saved);
+/* Call this for each peer after a scan, to update is_removed. */
+void witness_removal(struct henge_transfers *transfers, struct store_peer *peer, bool is_in_view);
 /* Call this when the peer's marker or status has changed. */
 void witness_marker(struct henge_transfers *transfers, struct store_peer *peer, bool is_new_record);
 void witness_step(struct henge_transfers *transfers);
 void witness_testify(struct henge_transfers *transfers, const struct store_peer *peer,
                      const struct store_header *header, const struct store_entry *entry);
 
-/* ownership.c */
-/* Moves on to the next pair of rings. After a failure, call it again with the same pair. */
-bool ownership_change(struct henge_transfers *transfers, const struct store_rings *rings);
-
 /* roster.c */
+struct saved_peer {
+    uint64_t generation;
+    uint32_t instance;
+    bool is_out, had_store, is_clear;
+};
+
+void roster_restore(struct store_peer *peer, const struct saved_peer *saved);
+/* Call this once the saved peers have been restored. */
+void roster_resume(struct henge_transfers *transfers);
+void roster_rings_changed(struct henge_transfers *transfers);
+/* Another store has named this generation of the peer as a holder, or as out. */
+void roster_take_holder(struct henge_transfers *transfers, struct store_peer *peer,
+                        uint64_t generation);
+void roster_take_out(struct henge_transfers *transfers, struct store_peer *peer,
+                     uint64_t generation);
+void roster_markers_requested(const struct henge_transfers *transfers, struct store_peer *peer);
+void roster_take_markers(struct henge_transfers *transfers, struct store_peer *peer,
+                         const struct store_header *header, struct bytes_reader *reader);
+/* This store is about to announce the digest, or has announced the marker. */
+void roster_own_digest(struct henge_transfers *transfers, uint32_t digest);
+void roster_own_marker(struct henge_transfers *transfers, const struct marker *marker);
 void roster_note(struct henge_transfers *transfers, const struct store_note *note);
 bool roster_reaches_owners(const struct henge_transfers *transfers);
 /* Updates henge_transfers_sees_majority, which can change without a new view. */
@@ -312,10 +179,17 @@ void inquiries_step(struct henge_transfers *transfers);
 void inquiries_open(struct henge_transfers *transfers);
 void inquiries_answer(struct henge_transfers *transfers, struct store_peer *peer,
                       const struct store_header *header, const struct store_entry *entry);
-/* Plans to fetch the offered range from the peer alone, unless that has been done. */
-void want_handoff(struct henge_transfers *transfers, struct store_peer *peer, struct range range);
+/* Queues the questions that are due, and returns when the next one is. */
+uint64_t inquiries_ask(struct henge_transfers *transfers);
+/* A fetch has ended, which may have left a range missing or unblocked another. */
+void inquiries_retry_soon(struct henge_transfers *transfers);
+/* Ends an inquiry that is ready. */
+struct plan inquiry_take_plan(struct inquiry *inquiry);
+void inquiries_deinit(struct henge_transfers *transfers);
 
 /* fetches.c */
+bool fetches_init(struct henge_transfers *transfers);
+void fetches_deinit(struct henge_transfers *transfers);
 /* Cancels the fetches of ranges that the member does not own. */
 void fetches_check_owned(struct henge_transfers *transfers);
 void fetches_cancel_fills(struct henge_transfers *transfers, const struct ranges *ranges);
@@ -338,6 +212,8 @@ void coverage_step(struct henge_transfers *transfers);
 /* admission.c */
 /* Turns the complete ranges into a claim, and begins a check. The caller then clears them. */
 void admission_doubt(struct henge_transfers *transfers);
+/* The testimony so far no longer counts. */
+void admission_restart_round(struct henge_transfers *transfers);
 /* Call this when a fetch has arrived. */
 void admission_arrived(struct henge_transfers *transfers);
 void admission_testimony(struct henge_transfers *transfers, struct store_peer *peer,
@@ -353,10 +229,28 @@ void retirement_answer(struct henge_transfers *transfers, const struct store_pee
                        const struct store_header *header, const struct store_entry *entry);
 void retirement_take_fate(struct henge_transfers *transfers, struct store_peer *sender,
                           const struct store_header *header, const struct store_entry *entry);
+/* The confirmations so far no longer count. */
+void retirement_abandon(struct henge_transfers *transfers);
 void retirement_step(struct henge_transfers *transfers);
 
+/* ownership.c */
+/* Starts with an empty ring. */
+bool ownership_init(struct henge_transfers *transfers);
+void ownership_deinit(struct henge_transfers *transfers);
+/* Moves on to the saved rings, and owns them on success. `next` is NULL if they are the same. */
+bool ownership_restore(struct henge_transfers *transfers, struct henge_ring *current,
+                       struct henge_ring *next);
+/* Takes a pair of rings from the link. After a failure, call it again with the same pair. */
+bool ownership_take(struct henge_transfers *transfers, const struct store_rings *rings,
+                    bool is_new);
+
+/* Returns whether a poll has taken a pair of rings. */
+static inline bool ownership_has_begun(const struct henge_transfers *transfers) {
+    return transfers->rings.start[HENGE_RING_CURRENT] == NULL;
+}
+
 /* settled.c */
-bool settled_is_tidy(const struct henge_transfers *transfers);
+void settled_init(struct henge_transfers *transfers);
 /* Returns whether the peer keeps every range from being settled. */
 bool settled_waits_for(const struct henge_transfers *transfers, const struct store_peer *peer);
 void settled_withdraw(struct henge_transfers *transfers);
@@ -364,14 +258,24 @@ void settled_step(struct henge_transfers *transfers);
 
 /* exchange.c */
 void exchange_receive(struct henge_transfers *transfers, const struct store_note *note);
+/* Asks a next owner about this store's is_clear, once that has had time to spread. */
+void exchange_confirm_clear(struct henge_transfers *transfers);
 /* Queues the datagrams that are due, and returns when the next one is. */
 uint64_t exchange_step(struct henge_transfers *transfers);
 
 /* complete.c */
+void complete_begin(struct henge_transfers *transfers);
 void complete_publish(struct henge_transfers *transfers);
+/* The node has taken the retired sets, except for `remaining`. */
+void complete_hand_over(struct henge_transfers *transfers, struct epoch_entry *remaining);
+void complete_verify(const struct henge_transfers *transfers);
 void complete_destroy(struct henge_transfers *transfers);
 
 /* state_file.c */
+void state_file_init(struct henge_transfers *transfers);
+/* Withdraws a failed save from the node's health. */
+void state_file_detach(struct henge_transfers *transfers);
+void state_file_deinit(struct henge_transfers *transfers);
 /* Restores the state of the previous run, if there is a usable file. `generation` is this member's.
  * Fails with HENGE_NO_MEMORY, or HENGE_CONFLICT if the disk has been refused. */
 enum henge_status state_file_load(struct henge_transfers *transfers,
@@ -417,32 +321,7 @@ bool progress_is_up_to_date(struct henge_transfers *transfers);
 void progress_end(struct henge_transfers *transfers);
 
 static inline bool sees_majority(const struct henge_transfers *transfers) {
-    return atomic_load_explicit(&transfers->sees_majority, memory_order_relaxed);
-}
-
-/* Returns whether the store may serve as a source. Without has_quorum_writes, it always may. */
-static inline bool disk_is_admitted(const struct henge_transfers *transfers) {
-    return transfers->disk.standing >= STANDING_CLAIMING;
-}
-
-/* Returns whether the store may neither use its data nor fetch any. */
-static inline bool disk_is_in_doubt(const struct henge_transfers *transfers) {
-    return transfers->disk.standing < STANDING_DISCARDING;
-}
-
-/* A superseded disk does not leave, because its name is in use. */
-static inline bool disk_is_withdrawing(const struct henge_transfers *transfers) {
-    return transfers->disk.standing == STANDING_REFUSED && !transfers->disk.is_superseded;
-}
-
-static inline bool has_next_ranges(const struct henge_transfers *transfers) {
-    struct range missing;
-    return !ranges_find_difference(&transfers->owns[HENGE_RING_NEXT], &transfers->had, 0, &missing);
-}
-
-static inline bool has_surplus(const struct henge_transfers *transfers) {
-    struct range surplus;
-    return ranges_find_difference(&transfers->stored, &transfers->owned, 0, &surplus);
+    return atomic_load_explicit(&transfers->roster.sees_majority, memory_order_relaxed);
 }
 
 /* A joining member waits only for the others that are joining. */

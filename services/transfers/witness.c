@@ -45,7 +45,7 @@ static bool note_loss(struct henge_transfers *transfers, const void *holder, str
     struct owners owners = {.count = 0};
     struct store_peer *peer =
         peer_table_find(&transfers->peers, ((const struct store_peer *)holder)->id);
-    owners_add(transfers, transfers->rings[HENGE_RING_CURRENT], transfers->replicas, piece,
+    owners_add(transfers, transfers->rings.of[HENGE_RING_CURRENT], transfers->replicas, piece,
                &owners);
     return owners_have(&owners, peer) || witness_move(transfers, peer, *piece, true);
 }
@@ -64,7 +64,7 @@ void witness_abstain(struct henge_transfers *transfers, struct store_peer *peer)
     peer->disk.generation = 0;
     peer->disk.missed_lapses = false;
     peer->disk.watching_ns = transfers->now_ns;
-    transfers->save_ns = 0;
+    schedule_save(&transfers->schedule);
 }
 
 void witness_adopt(struct henge_transfers *transfers, struct store_peer *peer, uint64_t disk) {
@@ -78,15 +78,32 @@ void witness_fate(struct henge_transfers *transfers, struct store_peer *peer, en
     if (peer_disk_is_covered(peer) && fate > peer->disk.fate) {
         peer->disk.fate = fate;
         witness_abstain(transfers, peer);
-        transfers->must_replan = true;
+        schedule_add(&transfers->schedule, CHORE_REPLAN);
+    }
+}
+
+void witness_restore(struct henge_transfers *transfers, struct store_peer *peer,
+                     const struct peer_disk *saved) {
+    ranges_clear(&peer->disk.lapsed, &transfers->memory);
+    peer->disk = *saved;
+}
+
+void witness_removal(struct henge_transfers *transfers, struct store_peer *peer, bool is_in_view) {
+    const bool is_informed =
+        transfers->disk.standing == STANDING_TRUSTED && sees_majority(transfers);
+    const bool is_removed = transfers->disk.id != 0 && !peer->is_up && !peer_is_in_a_ring(peer) &&
+                            (peer->disk.is_removed || is_in_view || is_informed);
+    if (is_removed != peer->disk.is_removed) {
+        peer->disk.is_removed = is_removed;
+        schedule_save_soon(&transfers->schedule, transfers->now_ns);
     }
 }
 
 static void forgive(struct henge_transfers *transfers, struct store_peer *peer) {
     ranges_clear(&peer->disk.lapsed, &transfers->memory);
-    save_soon(transfers);
+    schedule_save_soon(&transfers->schedule, transfers->now_ns);
     if (peer->disk.generation != peer->generation) {
-        transfers->save_ns = 0;
+        schedule_save(&transfers->schedule);
     }
     peer->disk.generation = peer->generation;
     peer->disk.checks = peer->marker.checks;
@@ -122,7 +139,7 @@ void witness_marker(struct henge_transfers *transfers, struct store_peer *peer,
     }
     if (disk->is_restored != marker->is_restored) {
         disk->is_restored = marker->is_restored;
-        transfers->save_ns = 0;
+        schedule_save(&transfers->schedule);
     }
     if (disk->is_uncovered && peer->is_up) {
         disk->fate = FATE_HOLDER;
@@ -166,8 +183,9 @@ static enum finding finding_of(const struct henge_transfers *transfers,
         return FINDING_SUPERSEDED;
     }
     if (disk->id < id) {
-        return transfers->had.count + transfers->disk.claim.count > 0 ? FINDING_UNKNOWN
-                                                                      : FINDING_EMPTY;
+        return transfers->holdings.complete.count + transfers->disk.claim.count > 0
+                   ? FINDING_UNKNOWN
+                   : FINDING_EMPTY;
     }
     if (disk->is_uncovered) {
         return FINDING_KNOWN;
@@ -188,7 +206,7 @@ static enum finding finding_of(const struct henge_transfers *transfers,
 void witness_testify(struct henge_transfers *transfers, const struct store_peer *peer,
                      const struct store_header *header, const struct store_entry *entry) {
     const struct ranges *lapsed = &peer->disk.lapsed;
-    const uint64_t from = header->serial;
+    const uint64_t from = header->check.lapses_from;
     const size_t bytes =
         min_of(store_datagram_bytes_max(transfers->node), (size_t)STORE_MESSAGE_BYTES_MAX);
     const uint32_t capacity = (uint32_t)((bytes - HEADER_BYTES) / ENTRY_BYTES - 1);
@@ -196,8 +214,9 @@ void witness_testify(struct henge_transfers *transfers, const struct store_peer 
     const uint32_t end = min_of(lapsed->count, first + capacity);
     struct message reply;
     message_start(&reply, transfers, peer, STORE_TESTIMONY);
-    reply.header.round = header->round;
-    reply.header.serial = finding_of(transfers, peer, entry->member.id, entry->member.generation);
+    reply.header.testimony.round = header->check.round;
+    reply.header.testimony.finding =
+        finding_of(transfers, peer, entry->check.disk, entry->check.trusted_generation);
     message_add_range(
         &reply, (struct range){from, end < lapsed->count ? lapsed->all[end - 1].last : UINT64_MAX});
     for (uint32_t i = first; i < end; i++) {

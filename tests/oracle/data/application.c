@@ -1,5 +1,6 @@
 /* tests/oracle/data/application.c - see application.h. */
 #include "tests/oracle/data/application.h"
+#include "services/transfers/verify.h"
 #include "tests/oracle/data/data_dir.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/quorum/requests.h"
@@ -272,6 +273,7 @@ static void poll_transfers(struct member *member) {
     }
     require(henge_transfers_poll(member->transfers, world_now_ns(), &member->poll_due_ns),
             "henge_transfers_poll");
+    transfers_verify(member->transfers);
     if (henge_transfers_get_state(member->transfers) == HENGE_TRANSFERS_REFUSED) {
         trace(member, "its disk is refused");
         member_stop(member, STOP_CLOSE, world.now_ms + RETRY_MS);

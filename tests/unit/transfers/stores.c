@@ -1,6 +1,7 @@
 /* tests/unit/transfers/stores.c - see stores.h. */
 #include "tests/unit/transfers/stores.h"
 #include "base/clock.h"
+#include "services/transfers/verify.h"
 #include <criterion/criterion.h>
 #include <glob.h>
 #include <poll.h>
@@ -175,6 +176,7 @@ static void run_store(struct model_store *store) {
     }
     const enum henge_status status = henge_transfers_poll(store->transfers, now_ns, &store->due_ns);
     cr_assert(status == HENGE_OK || status == HENGE_NO_MEMORY);
+    transfers_verify(store->transfers);
     while (henge_transfers_next(store->transfers, &event) == HENGE_OK) {
         count_event(store, &event);
         const bool is_stuck = store->is_stuck || is_rejected(store, &event) ||

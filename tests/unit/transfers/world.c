@@ -1,6 +1,7 @@
 /* tests/unit/transfers/world.c - see world.h. */
 #include "tests/unit/transfers/world.h"
 #include "base/clock.h"
+#include "services/transfers/verify.h"
 #include "tests/support/nodes.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -329,6 +330,7 @@ static void run_store(struct world *world, uint32_t index) {
         return;
     }
     cr_assert_eq(henge_transfers_poll(store->transfers, world->now_ns, &next_ns), HENGE_OK);
+    transfers_verify(store->transfers);
     take_events(world, store);
     run_copies(world, store);
     if (store->is_drained) {

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/min_max.h"
+#include "services/transfers/verify.h"
 #include "tools/sim/engine/sim_memory.h"
 #include "tools/sim/history/fleet/directories.h"
 #include <poll.h>
@@ -252,6 +253,7 @@ uint64_t engine_poll(struct machine *machine) {
     const enum henge_status status =
         henge_transfers_poll(engine->transfers, now_of(engine), &engine->due_ns);
     ASSERT(status == HENGE_OK);
+    transfers_verify(engine->transfers);
     engine->is_refused = henge_transfers_get_state(engine->transfers) == HENGE_TRANSFERS_REFUSED;
     while (henge_transfers_next(engine->transfers, &event) == HENGE_OK) {
         carry_out(engine, &event);

@@ -1,0 +1,226 @@
+/* services/transfers/state.h - struct henge_transfers and its parts. The comment on each part names
+ * the only file that writes it. transfers_internal.h has the overview. */
+#ifndef SERVICES_TRANSFERS_STATE_H
+#define SERVICES_TRANSFERS_STATE_H
+
+#include "core/service/service.h"
+#include "services/transfers/holdings.h"
+#include "services/transfers/peer_table.h"
+#include "services/transfers/release.h"
+#include "henge/reader.h"
+#include "henge/transfers.h"
+
+enum { CANDIDATES_MAX = 16, INQUIRIES_MAX = 64 };
+
+/* A member that is asked about a range, and its answer. */
+struct candidate {
+    uint64_t id;
+    uint64_t serial;   /* ANSWER_OWED: of the offer */
+    uint32_t lifetime; /* of the peer, when it was asked */
+    uint8_t flags;     /* ANSWER_* */
+    enum { CANDIDATE_UNASKED = 0, CANDIDATE_ASKED, CANDIDATE_ANSWERED } state;
+};
+
+/* A range to fetch, and where from. */
+struct plan {
+    struct range range;
+    bool is_handoff;  /* its arrival does not make the range complete, as that of a fill does */
+    bool is_direct;   /* the first candidate is the only source */
+    bool needs_all;   /* no source is complete, so all holders must be read */
+    bool has_quorum;  /* this disk is covered, and enough current owners are complete */
+    bool is_degraded; /* some holders are down, and fewer than two sources are complete */
+    uint32_t candidates_count;
+    struct candidate candidates[CANDIDATES_MAX];
+};
+
+struct inquiry {
+    struct plan plan;
+    enum { INQUIRY_UNUSED = 0, INQUIRY_OPEN, INQUIRY_READY } state;
+    bool is_widened; /* to the successors of the owners, and to stores outside the ring */
+    uint64_t round;  /* older answers are ignored */
+    uint64_t ask_ns; /* when to repeat the question */
+};
+
+/* A plan that has been handed to the application. */
+struct fetch {
+    struct plan plan;
+    uint64_t id;       /* 0: unused */
+    bool is_cancelled; /* the application has not been notified yet */
+    /* What the application may have done, given the sources that it has been shown. */
+    bool had_choice;   /* it may have skipped a source */
+    bool was_degraded; /* it may have read fewer than two complete sources, and not all */
+    bool is_void;      /* it may have read nothing that counts */
+};
+
+/* debts.c */
+struct debts {
+    struct ranges uncontested; /* complete, and owed to at most one member */
+    bool is_sweeping;          /* debts for unknown content are being added */
+    uint64_t sweep_ns;         /* when the next batch of them is due */
+    bool serves_all;           /* an owner has fetched a range that this member does not own */
+};
+
+/* roster.c */
+struct roster {
+    uint64_t scans;
+    uint64_t own_stores; /* hash of this node's stores, on which the pairing depends */
+    uint32_t absences;
+    bool has_shared_names; /* two members have had stores of the same name */
+    bool is_pending;       /* a member with a weight is not in the rings yet */
+    bool has_outsiders;    /* a store is up on a member that is not in the current ring */
+    bool has_legacy;       /* a member that is up predates handoffs */
+    bool has_had_peers;    /* another member has been known */
+    bool is_departing;     /* it is DRAINING, and outside the next ring */
+    bool reaches_holders;  /* most of the peers that own or hold a range are ALIVE */
+    _Atomic bool sees_majority;
+    uint32_t holders_missing; /* those that are down, and in neither ring */
+};
+
+/* inquiries.c */
+struct inquiries {
+    struct inquiry all[INQUIRIES_MAX];
+    struct ranges begun; /* complete, being filled, inquired about, or deferred until retry_ns */
+    uint64_t plan_from;  /* all hashes below it are in `begun` */
+    bool can_open;       /* the last call left unused inquiries */
+    bool is_planned;     /* all hashes are in `begun` */
+    uint64_t retry_ns, retry_wait_ns;
+    uint64_t blocker; /* a holder that kept a range from being filled; 0: none */
+};
+
+/* fetches.c */
+struct fetches {
+    struct fetch *all; /* fetches_max of them */
+    uint64_t last_id;
+    uint64_t arrived_ns;  /* of the last arrival */
+    uint32_t next_source; /* index of the peer whose offers are next */
+};
+
+/* admission.c: the check of this store's disk. */
+struct disk_check {
+    enum finding ruling; /* the gravest finding of this check */
+    uint64_t round;      /* 0: begin another */
+    uint64_t round_ns, ask_ns;
+    uint64_t majority_ns; /* since when the store has had a majority in this round */
+    uint64_t left_ns;     /* after a refusal: when the node began to leave; 0: it has not */
+};
+
+/* retirement.c: the attempt to retire one disk. */
+struct retirement {
+    uint64_t member, disk;
+    uint64_t rings;    /* the fingerprint under which the owners confirm it */
+    uint64_t round;    /* 0: there is no attempt */
+    uint64_t ready_ns; /* since when one could have begun */
+    uint64_t ask_ns;
+};
+
+/* ownership.c. The arrays are indexed by enum henge_ring_which. */
+struct rings {
+    const struct henge_ring *of[2]; /* lent by the link, or those of `start` */
+    /* The saved rings or an empty one, until there are newer ones. The next ring may be NULL. */
+    struct henge_ring *start[2];
+    uint32_t number;         /* of the last pair that the link has lent */
+    uint64_t changed_ns;     /* when a range last changed owners */
+    uint64_t fingerprint_ns; /* when the fingerprint of the next ring last changed */
+};
+
+/* settled.c */
+struct settling {
+    struct ranges ranges;                 /* those that are settled */
+    uint64_t situation, situation_due_ns; /* what that rests on, and when it has lasted enough */
+    uint64_t tidy_ns;                     /* since when this store is tidy; TIME_NEVER: it is not */
+};
+
+/* exchange.c */
+struct exchange {
+    uint64_t missing_ns; /* when to ask about missing members */
+};
+
+/* complete.c */
+struct published {
+    _Atomic(struct complete_set *) set;
+    _Atomic(enum henge_transfers_state) state;
+    struct epoch_entry *retired;
+    uint64_t at_ns;
+};
+
+/* state_file.c */
+struct saving {
+    bool has_failed;
+    int tally;             /* ring_tally.h; -1: none */
+    uint32_t rings_number; /* of the last pair that the file covers */
+};
+
+/* report.c */
+struct reports {
+    enum henge_ring_state ring_state; /* to which state_ns applies */
+    /* When each is logged next. */
+    uint64_t state_ns, blocked_ns, surplus_ns, minority_ns, checking_ns, unsettled_ns;
+    uint64_t unserved_ns; /* since when handoffs of incomplete ranges have been due; 0: none is */
+    /* What has been reported to the node. */
+    char stalled_owners[HENGE_NAME_BYTES + 24];
+    uint8_t percent;
+    uint64_t blocker;
+    uint64_t holders; /* a hash of the cause of holders_missing; 0: it does not hold */
+    bool has_refusal, has_discard;
+};
+
+/* own_marker.c: what has been announced besides the marker itself. */
+struct announced {
+    uint64_t arrived;
+    bool awaits_data; /* the node was asked to stay JOINING, or is configured to */
+    uint64_t at_ns;   /* when the marker last changed */
+};
+
+/* progress.c: the outcome of the last poll. */
+struct progress {
+    uint64_t polled_clock;  /* inquiries of later rounds have not been sent */
+    uint64_t views_delayed; /* the node's counter */
+    bool was_idle;          /* it had nothing to do */
+    bool must_retake;       /* it ran out of memory */
+    bool may_fetch;
+};
+
+struct henge_transfers {
+    /* transfers.c: these fields are constant once henge_transfers_create has returned. */
+    struct memory memory;
+    struct henge_node *node;
+    struct service_env *env;
+    struct henge_reader *reader;
+    struct henge_events *events;
+    struct store_link *link;
+    struct store_peer *self;
+    char role[HENGE_LABEL_BYTES]; /* empty: the rings of all members */
+    uint32_t replicas, fetches_max;
+    uint32_t sources_needed; /* complete copies that together have every acknowledged write */
+    uint64_t settle_ns;
+    bool omits_arrived;
+    bool is_open; /* henge_transfers_create has succeeded */
+
+    uint64_t now_ns;                /* progress.c: of the last poll */
+    struct store_unlisted unlisted; /* progress.c: this node's markers, as of the last STORE_TAKE */
+    struct store_notes outgoing;    /* outgoing.c fills it, and the node empties it */
+    uint64_t clock;                 /* see clock_advance */
+
+    struct schedule schedule;
+    struct holdings holdings;
+    struct own_disk disk;
+    struct release release;
+    struct peer_table peers;
+
+    struct debts debts;
+    struct roster roster;
+    struct inquiries inquiries;
+    struct fetches fetches;
+    struct disk_check admission;
+    struct retirement retirement;
+    struct rings rings;
+    struct settling settling;
+    struct exchange exchange;
+    struct published published;
+    struct saving saving;
+    struct reports reports;
+    struct announced announced;
+    struct progress progress;
+};
+
+#endif

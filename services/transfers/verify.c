@@ -1,0 +1,104 @@
+/* services/transfers/verify.c - see verify.h. Each object checks itself; the invariants here
+ * involve several. */
+#include "services/transfers/verify.h"
+#include "base/assert.h"
+#include "base/range_digest.h"
+#include "services/transfers/transfers_internal.h"
+
+/* The owned ranges and the digest are both updated from differences between rings. */
+static void verify_ownership(const struct henge_transfers *transfers) {
+    const struct holdings *holdings = &transfers->holdings;
+    for (enum henge_ring_which which = 0; which <= HENGE_RING_NEXT; which++) {
+        const struct ranges *owns = &holdings->owns[which];
+        uint64_t digest = 0;
+        for (uint32_t i = 0; i < owns->count; i++) {
+            digest += range_digest_term(owns->all[i].first, owns->all[i].last);
+        }
+        ASSERT(digest == transfers->self->digest[which]);
+        ASSERT(owns->count == 0 || transfers->self->is_in_ring[which]);
+        ASSERT(ranges_include(&holdings->owned, owns));
+    }
+    ASSERT(holdings->outdated.count == 0);
+    ASSERT(holdings->content != CONTENT_UNKNOWN);
+}
+
+static void verify_peers(const struct henge_transfers *transfers) {
+    size_t in_ring[2] = {0, 0};
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        in_ring[HENGE_RING_CURRENT] += peer->is_in_ring[HENGE_RING_CURRENT];
+        in_ring[HENGE_RING_NEXT] += peer->is_in_ring[HENGE_RING_NEXT];
+        ASSERT(peer->holds.count == 0 || peer->is_listed_holder);
+        ASSERT(peer->serial <= transfers->clock);
+        ASSERT(ranges_include(&transfers->holdings.owned, &peer->source.wanted));
+        /* Nothing has been deleted that an owner has yet to fetch. */
+        ASSERT(!peer_is_in_a_ring(peer) ||
+               ranges_include(&transfers->holdings.stored, &peer->debt));
+    }
+    ASSERT(in_ring[0] == henge_ring_members_count(transfers->rings.of[0]));
+    ASSERT(in_ring[1] == henge_ring_members_count(transfers->rings.of[1]));
+    ASSERT(transfers->self->holds.count == 0 && !peer_is_owed(transfers->self));
+}
+
+static void verify_fetches(const struct henge_transfers *transfers) {
+    for (uint32_t i = 0; i < transfers->fetches_max; i++) {
+        const struct fetch *fetch = &transfers->fetches.all[i];
+        ASSERT(fetch->id <= transfers->fetches.last_id);
+        if (fetch->id == 0 || fetch->is_cancelled) {
+            continue;
+        }
+        ASSERT(ranges_have(&transfers->holdings.owned, fetch->plan.range));
+        ASSERT(!transfers->disk.must_delete);
+        /* Its arrival would make the range complete. */
+        ASSERT(fetch->plan.is_handoff || !disk_is_in_doubt(&transfers->disk));
+    }
+}
+
+/* What the store tells other threads and other members must be true. */
+static void verify_claims(const struct henge_transfers *transfers) {
+    const struct holdings *holdings = &transfers->holdings;
+    ASSERT(disk_is_admitted(&transfers->disk) || holdings->complete.count == 0);
+    ASSERT(transfers->self->is_behind || holdings_have_next(holdings));
+    ASSERT(ranges_include(&holdings->complete, &transfers->settling.ranges));
+    ASSERT(!disk_is_admitted(&transfers->disk) ||
+           schedule_has(&transfers->schedule, CHORE_FIND_UNCONTESTED) ||
+           ranges_include(&holdings->complete, &transfers->debts.uncontested));
+    complete_verify(transfers);
+}
+
+/* Data is given up only if every next owner is up, has its ranges, and is owed nothing. */
+static void verify_release(const struct henge_transfers *transfers) {
+    const struct release *release = &transfers->release;
+    if (!release->may_delete && release->drain != DRAIN_DONE) {
+        return;
+    }
+    ASSERT(!disk_is_in_doubt(&transfers->disk));
+    ASSERT(henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]) > 0);
+    ASSERT(release->may_delete || !transfers->self->is_in_ring[HENGE_RING_NEXT]);
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        ASSERT(!release->may_delete || peer_is_steady(peer));
+        ASSERT(!peer->is_in_ring[HENGE_RING_NEXT] ||
+               (peer->is_up && !peer->is_behind && (!peer_is_owed(peer) || peer->is_legacy)));
+    }
+}
+
+void transfers_verify(const struct henge_transfers *transfers) {
+    if (transfers->progress.was_idle) {
+        return;
+    }
+    holdings_verify(&transfers->holdings);
+    disk_verify(&transfers->disk);
+    release_verify(&transfers->release);
+    ASSERT(!schedule_has(&transfers->schedule, CHORE_PUBLISH | CHORE_DROP_COMPLETE) ||
+           transfers->progress.must_retake);
+    /* A poll that has run out of memory may have applied only a part of a change. */
+    if (transfers->progress.must_retake || !ownership_has_begun(transfers)) {
+        return;
+    }
+    verify_ownership(transfers);
+    verify_peers(transfers);
+    verify_fetches(transfers);
+    verify_claims(transfers);
+    verify_release(transfers);
+}

@@ -1,0 +1,91 @@
+/* tests/unit/transfers/test_objects.c - the objects of a store, without a cluster. */
+#include "services/transfers/disk.h"
+#include "services/transfers/holdings.h"
+#include "services/transfers/release.h"
+#include "services/transfers/source.h"
+#include <criterion/criterion.h>
+
+#define SET(first, last) (&(const struct ranges){.all = &(struct range){first, last}, .count = 1})
+
+static struct memory memory;
+static struct schedule schedule;
+
+static void set_up(void) {
+    memory_init(&memory, NULL);
+    schedule = (struct schedule){.save_ns = TIME_NEVER};
+}
+
+TestSuite(objects, .init = set_up);
+
+static void own(struct holdings *holdings, const struct ranges *ranges) {
+    struct ranges sets[3] = {0};
+    for (int i = 0; i < 3; i++) {
+        cr_assert(ranges_unite(&sets[i], &memory, ranges));
+    }
+    cr_assert(holdings_keep_only(holdings, ranges) && holdings_store(holdings, ranges));
+    holdings_adopt(holdings, sets, &sets[2]);
+    for (int i = 0; i < 3; i++) {
+        ranges_clear(&sets[i], &memory);
+    }
+    holdings_verify(holdings);
+}
+
+Test(objects, a_range_that_is_lost_and_regained_is_incomplete) {
+    struct holdings holdings = holdings_of(&memory, &schedule);
+    own(&holdings, SET(0, 99));
+    cr_assert(holdings_fill(&holdings, (struct range){0, 99}));
+    cr_expect(holdings_have_next(&holdings));
+    own(&holdings, SET(0, 49));
+    own(&holdings, SET(0, 99));
+    cr_expect_not(holdings_have_next(&holdings));
+    holdings_deinit(&holdings);
+}
+
+Test(objects, only_the_surplus_is_deleted) {
+    struct holdings holdings = holdings_of(&memory, &schedule);
+    struct range range;
+    own(&holdings, SET(0, 99));
+    own(&holdings, SET(0, 49));
+    cr_assert(holdings_delete_surplus(&holdings, 0, &range));
+    cr_expect(range.first == 50 && range.last == 99);
+    cr_expect_not(holdings_delete_surplus(&holdings, 0, &range));
+    holdings_deinit(&holdings);
+}
+
+Test(objects, an_absence_turns_the_complete_ranges_into_a_saved_claim) {
+    struct own_disk disk = disk_of(&memory, &schedule);
+    cr_expect_not(disk_resume(&disk, &(struct disk_start){.generation = 7, .is_empty = true}));
+    cr_assert(disk_doubt(&disk, SET(0, 99), SET(50, 199)));
+    cr_expect(disk_is_in_doubt(&disk));
+    cr_expect(ranges_include(&disk.claim, SET(50, 99)) && ranges_include(SET(50, 99), &disk.claim));
+    cr_expect_eq(schedule.save_ns, 0);
+    disk_refuse(&disk, false);
+    cr_expect(disk_is_withdrawing(&disk) && disk.claim.count == 0);
+    disk_verify(&disk);
+}
+
+Test(objects, a_disturbance_or_an_old_reader_delays_deletion) {
+    const struct release_facts calm = {.is_informed = true, .is_calm = true, .has_surplus = true};
+    struct release release = release_of(10);
+    cr_expect_not(release_decide(&release, &calm, 0));
+    release_disturb(&release);
+    cr_expect_not(release_decide(&release, &calm, 10));
+    cr_expect(release_decide(&release, &calm, 20));
+    cr_expect_not(release.may_delete);
+    release_scanned(&release, 1);
+    release_quiesce(&release);
+    cr_expect(release_decide(&release, &calm, 21) && release.may_delete);
+}
+
+Test(objects, a_higher_serial_invalidates_what_has_been_fetched) {
+    const struct range range = {0, 99};
+    struct source source = {0};
+    source_offered(&source, &memory, 1, 0);
+    cr_assert(source_arrived(&source, &memory, range));
+    source_want(&source, &memory, range);
+    cr_expect_eq(source.wanted.count, 0);
+    source_offered(&source, &memory, 2, 0);
+    source_want(&source, &memory, range);
+    cr_expect(ranges_have(&source.wanted, range) && source.unreported.count == 0);
+    source_forget_offers(&source, &memory);
+}
