@@ -14,9 +14,9 @@ static json_t *string_of(const char *text) {
     if (string != NULL) {
         return string;
     }
-    char *repaired = utf8_repair(text);
-    string = json_string(repaired); /* NULL for NULL */
-    free(repaired);
+    char *escaped = utf8_escape_invalid(text);
+    string = json_string(escaped); /* NULL for NULL */
+    free(escaped);
     return string;
 }
 

@@ -1,7 +1,7 @@
 /* json_tools.h - helpers for jansson, shared by henged and henge.
  *
  * jansson refuses text that is not UTF-8, but metadata and zones may hold any bytes. The writers
- * here read such bytes as Latin-1, so that the document is not lost. Without memory a key is
+ * here escape such bytes as \xf6, so that the document is not lost. Without memory a key is
  * missing or a document is NULL; nothing crashes. */
 #ifndef ADMIN_COMMON_JSON_TOOLS_H
 #define ADMIN_COMMON_JSON_TOOLS_H

@@ -1,59 +1,11 @@
 /* utf8.c - see utf8.h. */
 #include "admin/common/utf8.h"
+#include "base/utf8_read.h"
 
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-size_t utf8_read(const char *text, uint32_t *code_out) {
-    static const uint32_t least[] = {0, 0, 0x80, 0x800,
-                                     0x10000}; /* a smaller code is an overlong form */
-    const unsigned char first = (unsigned char)text[0];
-    const size_t bytes = first < 0x80             ? 1
-                         : (first & 0xe0) == 0xc0 ? 2
-                         : (first & 0xf0) == 0xe0 ? 3
-                         : (first & 0xf8) == 0xf0 ? 4
-                                                  : 0;
-    if (bytes < 2) {
-        *code_out = first;
-        return bytes;
-    }
-    uint32_t code = first & (0x7fu >> bytes);
-    for (size_t i = 1; i < bytes; i++) {
-        const unsigned char next = (unsigned char)text[i]; /* a NUL ends the loop, too */
-        if ((next & 0xc0) != 0x80) {
-            return 0;
-        }
-        code = code << 6 | (next & 0x3fu);
-    }
-    *code_out = code;
-    const bool is_surrogate = code >= 0xd800 && code <= 0xdfff;
-    return code >= least[bytes] && code <= 0x10ffff && !is_surrogate ? bytes : 0;
-}
-
-char *utf8_repair(const char *text) {
-    char *copy = malloc(2 * strlen(text) + 1); /* a byte of Latin-1 takes two */
-    if (copy == NULL) {
-        return NULL;
-    }
-    char *to = copy;
-    while (*text != '\0') {
-        uint32_t code;
-        const size_t bytes = utf8_read(text, &code);
-        if (bytes == 0) {
-            const unsigned char latin = (unsigned char)*text++;
-            *to++ = (char)(0xc0 | latin >> 6);
-            *to++ = (char)(0x80 | (latin & 0x3f));
-            continue;
-        }
-        memcpy(to, text, bytes);
-        to += bytes;
-        text += bytes;
-    }
-    *to = '\0';
-    return copy;
-}
 
 /* Control characters, line separators, invisible characters, and those that change the direction of
  * writing. */
@@ -79,7 +31,7 @@ static bool is_invisible(uint32_t code) {
 bool utf8_has_invisible(const char *text) {
     uint32_t code;
     for (size_t bytes; *text != '\0'; text += bytes > 0 ? bytes : 1) {
-        bytes = utf8_read(text, &code);
+        bytes = utf8_read(text, SIZE_MAX, &code);
         if (bytes > 0 && is_invisible(code)) {
             return true;
         }
@@ -91,7 +43,7 @@ static bool is_printable(const char *text) {
     uint32_t code;
     size_t bytes;
     for (; *text != '\0'; text += bytes) {
-        bytes = utf8_read(text, &code);
+        bytes = utf8_read(text, SIZE_MAX, &code);
         if (bytes == 0 || is_unsafe(code)) {
             return false;
         }
@@ -99,6 +51,7 @@ static bool is_printable(const char *text) {
     return true;
 }
 
+/* Escapes the invalid bytes, and the characters that `needs_escape` selects, if it is not NULL. */
 static char *escape(const char *text, bool (*needs_escape)(uint32_t code)) {
     enum { ESCAPE_BYTES = 7 }; /* "\u202e" for 3 bytes, "\x1b" for one */
     char *copy = malloc(4 * strlen(text) + ESCAPE_BYTES);
@@ -108,8 +61,8 @@ static char *escape(const char *text, bool (*needs_escape)(uint32_t code)) {
     char *to = copy;
     while (*text != '\0') {
         uint32_t code;
-        size_t bytes = utf8_read(text, &code);
-        if (bytes != 0 && !needs_escape(code)) {
+        size_t bytes = utf8_read(text, SIZE_MAX, &code);
+        if (bytes != 0 && (needs_escape == NULL || !needs_escape(code))) {
             memcpy(to, text, bytes);
             to += bytes;
         } else {
@@ -123,6 +76,10 @@ static char *escape(const char *text, bool (*needs_escape)(uint32_t code)) {
     }
     *to = '\0';
     return copy;
+}
+
+char *utf8_escape_invalid(const char *text) {
+    return escape(text, NULL);
 }
 
 char *utf8_printable(const char *text) {

@@ -4,16 +4,9 @@
 
 #include <jansson.h>
 #include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
 
-/* Reads the character at `text`. Returns its number of bytes, or 0 if they are not UTF-8. At the
- * end of the text it returns 1 and the code 0. */
-size_t utf8_read(const char *text, uint32_t *code_out);
-
-/* A copy in which bytes that are not UTF-8 are read as Latin-1: "J\xf6rg" becomes "Jörg". Free it;
- * NULL without memory. */
-char *utf8_repair(const char *text);
+/* A copy in which bytes that are not UTF-8 are written as "\xf6". Free it; NULL without memory. */
+char *utf8_escape_invalid(const char *text);
 
 /* A copy in which characters that control a terminal, or hide or reorder other characters, are
  * written as "\x1b" or "\u202e". Free it; NULL without memory. */

@@ -85,23 +85,6 @@ static void warn_of_families(const struct henge_runtime *runtime, const struct h
     }
 }
 
-static void warn_of_malformed_seeds(const struct henge_runtime *runtime,
-                                    const struct henge_config *config) {
-    for (size_t i = 0; i < config->seeds_count; i++) {
-        struct host_port seed;
-        char address[HENGE_ADDRESS_TEXT_BYTES];
-        const char *error = host_port_parse_seed(config->seeds[i], &seed);
-        if (seed.is_malformed_ipv4 && error == NULL) {
-            log_write(&runtime->log, HENGE_LOG_WARN,
-                      "%s: seed %s is read as %s; write four decimal numbers without leading zeros",
-                      config->name, config->seeds[i], henge_address_format(&seed.address, address));
-        } else if (seed.is_malformed_ipv4) {
-            log_write(&runtime->log, HENGE_LOG_WARN, "%s: seed %s is ignored: %s", config->name,
-                      config->seeds[i], error);
-        }
-    }
-}
-
 enum henge_status node_check(const struct henge_runtime *runtime, const struct henge_config *config,
                              struct own_addresses *addresses_out, char *reason,
                              size_t reason_bytes) {
@@ -111,7 +94,6 @@ enum henge_status node_check(const struct henge_runtime *runtime, const struct h
         !check_paths(config, reason, reason_bytes)) {
         return HENGE_INVALID;
     }
-    warn_of_malformed_seeds(runtime, config);
     if (!transport_has_sockets(runtime->transport)) {
         return HENGE_OK;
     }

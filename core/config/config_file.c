@@ -81,17 +81,26 @@ static bool split_line(char *text, struct config_line *line) {
     if (*text == '\0' || *text == ';' || strcmp(text, "---") == 0) {
         return false;
     }
+    if (!plain_text_is_utf8(text, strlen(text))) {
+        line->value = "it " PLAIN_TEXT_NOT_UTF8;
+        return true;
+    }
     if (strncmp(text, export, sizeof(export) - 1) == 0) { /* as in a shell script */
         text += sizeof(export) - 1;
     }
     const bool is_item = text[0] == '-' && text[1] != '-';
     if (separator == NULL || separator <= text || is_item || *text == '{' || *text == '[') {
-        line->value = explain_line(text);
+        line->value = typed_is_pasted(text) ? "it " TYPED_PASTED : explain_line(text);
         return true;
     }
     *separator = '\0';
-    line->value = separator + 1;
-    line->key = typed_unquote(typed_trim(text));
+    text = typed_trim(text);
+    line->value = typed_trim(separator + 1);
+    if (typed_is_pasted(text) || typed_is_pasted(line->value)) {
+        line->value = "the key or value " TYPED_PASTED;
+        return true;
+    }
+    line->key = typed_unquote(text);
     if (line->key == NULL) {
         line->value = "the key has no closing quote";
     }
@@ -127,7 +136,7 @@ enum henge_status config_file_read(const char *path, struct config_file *file,
         report_add(report, "\"%s\" is larger than 16 KiB", quote(path).text);
         return HENGE_INVALID;
     }
-    const char *problem = plain_text_make(file->bytes, &file->size);
+    const char *problem = plain_text_make(file->bytes, &file->size, sizeof(file->bytes));
     if (problem != NULL) {
         report_add(report, "\"%s\" %s", quote(path).text, problem);
         return HENGE_INVALID;

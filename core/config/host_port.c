@@ -50,7 +50,7 @@ static bool resembles_ipv4(const char *host) {
            (strchr(host, '.') != NULL && host[strspn(host, "0123456789.")] == '\0');
 }
 
-static const char *check_host_name(struct host_port *parsed) {
+static const char *check_host_name(const struct host_port *parsed) {
     const char *host = parsed->host;
     if (host[0] == '\0') {
         return "the host is missing; write it like 10.0.0.1 or 10.0.0.1:7946";
@@ -62,8 +62,7 @@ static const char *check_host_name(struct host_port *parsed) {
     if (!parsed->has_port && (host[strspn(host, "0123456789.")] == '\0' || host[0] == '-')) {
         return "neither an IP address nor a host name";
     }
-    parsed->is_malformed_ipv4 = resembles_ipv4(host);
-    if (parsed->is_malformed_ipv4) {
+    if (resembles_ipv4(host)) {
         return "not a valid IPv4 address; write four numbers from 0 to 255 without leading zeros";
     }
     return NULL;
@@ -93,18 +92,6 @@ const char *host_port_parse(const char *text, struct host_port *out) {
     }
     return text[0] == '[' ? "brackets must enclose an IPv6 address, as in [fd00::1]:7946"
                           : check_host_name(out);
-}
-
-const char *host_port_parse_seed(const char *text, struct host_port *out) {
-    struct in_addr v4;
-    const char *error = host_port_parse(text, out);
-    if (!out->is_malformed_ipv4 || !out->has_port || inet_aton(out->host, &v4) == 0) {
-        return error;
-    }
-    out->is_numeric = true;
-    out->address = (struct henge_address){.port = out->port, .family = 4};
-    memcpy(out->address.bytes, &v4, sizeof(v4));
-    return NULL;
 }
 
 void host_port_format(const struct host_port *parsed, char text_out[HENGE_ENDPOINT_BYTES]) {

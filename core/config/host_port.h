@@ -15,15 +15,11 @@ struct host_port {
     uint16_t port;                   /* HENGE_DEFAULT_PORT unless has_port */
     bool has_port;
     bool is_numeric;
-    bool is_malformed_ipv4;       /* host_port_parse failed for this reason */
     struct henge_address address; /* if is_numeric */
 };
 
 /* Returns NULL, or a static description of the error and how to fix it. Accepts port 0. */
 const char *host_port_parse(const char *text, struct host_port *out);
-/* The same for a seed. As in release 0.1.0, one with a port may be in any form that inet_aton(3)
- * accepts, such as "127.1:7946". is_malformed_ipv4 then stays set, so that the caller can warn. */
-const char *host_port_parse_seed(const char *text, struct host_port *out);
 /* Writes "host:port", which always fits. */
 void host_port_format(const struct host_port *parsed, char text_out[HENGE_ENDPOINT_BYTES]);
 

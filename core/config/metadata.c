@@ -172,6 +172,11 @@ static bool take_pair(struct henge_config *config, char **text, struct report *r
     }
     *text = end + strspn(end, pair_separators);
     *end = '\0';
+    if (typed_is_pasted(value)) {
+        report_add(report, "meta: the value of %.*s " TYPED_PASTED, (int)key_bytes,
+                   quote(key).text);
+        return false;
+    }
     value = is_quoted ? typed_unquote(value) : value;
     /* Blanks and a quote may have separated the two, so move the key next to its value. */
     value[-1] = '=';

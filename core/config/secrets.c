@@ -1,37 +1,15 @@
 /* core/config/secrets.c - types of the settings key, ring_salt, key_file and topology.store. See
  * setting.h. Error messages never show what may be a secret. */
 #include "core/config/setting.h"
+#include <sodium/utils.h>
 #include <stdio.h>
 #include <string.h>
 
 /* ---- key and ring_salt: bytes as hexadecimal digits ---- */
 
-static int hex_digit(char byte) {
-    if (byte >= '0' && byte <= '9') {
-        return byte - '0';
-    }
-    if (byte >= 'a' && byte <= 'f') {
-        return byte - 'a' + 10;
-    }
-    if (byte >= 'A' && byte <= 'F') {
-        return byte - 'A' + 10;
-    }
-    return -1;
-}
-
 static bool parse_hex(const char *text, uint8_t *bytes_out, size_t bytes) {
-    if (strlen(text) != 2 * bytes) {
-        return false;
-    }
-    for (size_t i = 0; i < bytes; i++) {
-        const int high = hex_digit(text[2 * i]);
-        const int low = hex_digit(text[2 * i + 1]);
-        if (high < 0 || low < 0) {
-            return false;
-        }
-        bytes_out[i] = (uint8_t)(high * 16 + low);
-    }
-    return true;
+    return strlen(text) == 2 * bytes &&
+           sodium_hex2bin(bytes_out, bytes, text, 2 * bytes, NULL, NULL, NULL) == 0;
 }
 
 static bool secret_parse(struct henge_config *config, const struct setting *setting, char *text,

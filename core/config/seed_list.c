@@ -6,17 +6,10 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Text pasted from a web page or word processor has no-break spaces and typographic quotes, and
- * concatenated files have byte order marks in the middle. */
-static void blank_out_typography(char *text) {
-    static const char *const marks[] = {"\xc2\xa0",     "\xef\xbb\xbf", "\xe2\x80\x98",
-                                        "\xe2\x80\x99", "\xe2\x80\x9c", "\xe2\x80\x9d",
-                                        "\xe2\x80\x9e"};
-    for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++) {
-        for (char *at = text; (at = strstr(at, marks[i])) != NULL;) {
-            memset(at, ' ', strlen(marks[i]));
-        }
-    }
+static const char separators[] = " \t\r\n,;\"'";
+
+static bool has_path(const char *seed) {
+    return strncmp(seed, "file:/", 6) == 0 || strncmp(seed, "exec:/", 6) == 0;
 }
 
 /* True for "[a, b]" and "[[::1]]", but not for "[::1]" or "[::1], [::2]". */
@@ -33,7 +26,6 @@ static bool is_bracketed_list(const char *text) {
 }
 
 struct seed_list seed_list_begin(char *text) {
-    blank_out_typography(text);
     text = typed_trim(text);
     if (is_bracketed_list(text)) {
         text[strlen(text) - 1] = '\0';
@@ -46,13 +38,28 @@ static bool is_plain_word(const char *item) {
     return strpbrk(item, ".:") == NULL;
 }
 
+/* Returns the end of a "file:" or "exec:" seed whose first word ends at `end`. No host name has a
+ * slash, so a later word with one belongs to the path, as in "file:/srv/my cluster/seeds". */
+static char *path_end(char *end) {
+    for (char *word = end; *word == ' ';) {
+        word += strspn(word, " ");
+        const size_t bytes = strcspn(word, separators);
+        if (word[0] == '/' || word[0] == '-' || memchr(word, ':', bytes) != NULL) {
+            break; /* an argument, which is an error, or the next seed */
+        }
+        end = memchr(word, '/', bytes) != NULL ? word + bytes : end;
+        word += bytes;
+    }
+    return end;
+}
+
 const char *seed_list_next(struct seed_list *list, const char **error_out) {
-    static const char separators[] = " \t\r\n,;\"'";
     char *item = list->rest + strspn(list->rest, separators);
     char *end = item + strcspn(item, separators);
     if (item == end) {
         return NULL;
     }
+    end = has_path(item) ? path_end(end) : end;
     /* The words of "a:1 ; my comment" would otherwise be looked up as host names. */
     const bool may_be_comment = list->follows_semicolon;
     const size_t blanks = strspn(end, " \t");
@@ -75,15 +82,13 @@ bool config_is_seed_source(const char *seed) {
     if (strncmp(seed, "srv:", 4) == 0) {
         return seed[4] != '\0' && seed[4 + strspn(seed + 4, NAME_CHARACTERS)] == '\0';
     }
-    return strncmp(seed, "file:/", 6) == 0 || strncmp(seed, "exec:/", 6) == 0;
+    return has_path(seed);
 }
 
 const char *config_seed_error(const char *seed) {
     struct host_port parsed;
     const char *error = host_port_parse(seed, &parsed);
-    /* Version 0.1.0 accepted such a seed, so it only causes a warning. */
-    const bool is_tolerated = parsed.is_malformed_ipv4 && parsed.has_port;
-    if (config_is_seed_source(seed) || ((error == NULL || is_tolerated) && parsed.port != 0)) {
+    if (config_is_seed_source(seed) || (error == NULL && parsed.port != 0)) {
         return NULL;
     }
     if (strncmp(seed, "file:", 5) == 0 || strncmp(seed, "exec:", 5) == 0) {

@@ -178,7 +178,12 @@ char *typed_trim(char *text);
 char *typed_quote_end(char *text, bool (*is_end)(const char *behind));
 /* Removes the quotes around the whole text, in place. Returns NULL if the quote is never closed. */
 char *typed_unquote(char *text);
-/* Returns whether typed_trim or typed_unquote would change the text. */
+/* Returns whether the text starts with a curly quote, or has a no-break space at either end. These
+ * look like punctuation, but would silently become part of a zone or a label. */
+bool typed_is_pasted(const char *text);
+#define TYPED_PASTED                                                                               \
+    "has a curly quote or a no-break space at one end; retype it, or put it in straight quotes"
+/* Returns whether the text would be changed or rejected without quotes. */
 bool typed_needs_quotes(const char *text);
 
 /* ---- files of `key = value` lines ---- */

@@ -401,6 +401,10 @@ const struct setting *setting_find(const char *typed) {
 static bool parse_typed(struct henge_config *config, const struct setting *setting, char *typed,
                         struct report *report) {
     char *value = typed_trim(typed);
+    if (typed_is_pasted(value)) {
+        report_add(report, "%s: the value " TYPED_PASTED, setting->shown.key);
+        return false;
+    }
     if (!setting->type->parses_quotes) {
         value = typed_unquote(value);
     }

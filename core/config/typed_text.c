@@ -1,4 +1,5 @@
 /* core/config/typed_text.c - keys and values as people type them. See setting.h. */
+#include "base/utf8_read.h"
 #include "core/config/setting.h"
 #include <string.h>
 
@@ -34,61 +35,41 @@ void typed_key_fold(const char *key, char folded_out[CONFIG_KEY_BYTES]) {
 
 /* ---- values: blanks and quotes around them ---- */
 
-/* Common in text copied from a web page. */
-static const char no_break_space[] = "\xc2\xa0";
+static const char blanks[] = " \t\r\n";
 
-static size_t blank_bytes(const char *at) {
-    if (*at != '\0' && strchr(" \t\r\n", *at) != NULL) {
-        return 1;
-    }
-    return strncmp(at, no_break_space, 2) == 0 ? 2 : 0;
+static bool is_blank(char byte) {
+    return byte != '\0' && strchr(blanks, byte) != NULL;
+}
+
+static bool is_quote(char byte) {
+    return byte == '"' || byte == '\'';
 }
 
 char *typed_trim(char *text) {
-    while (blank_bytes(text) > 0) {
-        text += blank_bytes(text);
-    }
+    text += strspn(text, blanks);
     size_t bytes = strlen(text);
-    for (;;) {
-        if (bytes > 0 && blank_bytes(text + bytes - 1) == 1) {
-            bytes--;
-        } else if (bytes > 1 && blank_bytes(text + bytes - 2) == 2) {
-            bytes -= 2;
-        } else {
-            text[bytes] = '\0';
-            return text;
-        }
+    while (bytes > 0 && is_blank(text[bytes - 1])) {
+        bytes--;
     }
+    text[bytes] = '\0';
+    return text;
 }
 
-/* Straight quotes, and the curved ones that word processors replace them with. */
-static const struct quotes {
-    const char *open, *close;
-} quotes[] = {{"\"", "\""},
-              {"'", "'"},
-              {"\xe2\x80\x9c", "\xe2\x80\x9d"},
-              {"\xe2\x80\x98", "\xe2\x80\x99"},
-              {"\xe2\x80\x9e", "\xe2\x80\x9c"}};
-
-static const struct quotes *quotes_at(const char *text) {
-    for (size_t i = 0; i < sizeof(quotes) / sizeof(quotes[0]); i++) {
-        if (strncmp(text, quotes[i].open, strlen(quotes[i].open)) == 0) {
-            return &quotes[i];
-        }
-    }
-    return NULL;
+bool typed_is_pasted(const char *text) {
+    enum { NO_BREAK_SPACE = 0xa0, FIRST_QUOTE = 0x2018, LAST_QUOTE = 0x201f };
+    const size_t bytes = strlen(text);
+    uint32_t first, last;
+    return (utf8_read(text, SIZE_MAX, &first) > 0 &&
+            (first == NO_BREAK_SPACE || (first >= FIRST_QUOTE && first <= LAST_QUOTE))) ||
+           (bytes >= 2 && utf8_read(text + bytes - 2, 2, &last) > 0 && last == NO_BREAK_SPACE);
 }
 
 char *typed_quote_end(char *text, bool (*is_end)(const char *behind)) {
-    const struct quotes *kind = quotes_at(text);
-    if (kind == NULL) {
-        return NULL;
+    char *at = is_quote(text[0]) ? strchr(text + 1, text[0]) : NULL;
+    while (at != NULL && !is_end(at + 1)) {
+        at = strchr(at + 1, text[0]);
     }
-    char *at = strstr(text + strlen(kind->open), kind->close);
-    while (at != NULL && !is_end(at + strlen(kind->close))) {
-        at = strstr(at + 1, kind->close);
-    }
-    return at == NULL ? NULL : at + strlen(kind->close);
+    return at == NULL ? NULL : at + 1;
 }
 
 static bool is_text_end(const char *behind) {
@@ -96,21 +77,18 @@ static bool is_text_end(const char *behind) {
 }
 
 char *typed_unquote(char *text) {
-    const struct quotes *kind = quotes_at(text);
-    char *end = typed_quote_end(text, is_text_end);
-    if (kind == NULL) {
+    if (!is_quote(text[0])) {
         return text;
     }
+    char *end = typed_quote_end(text, is_text_end);
     if (end == NULL) {
         return NULL;
     }
-    end[-(ptrdiff_t)strlen(kind->close)] = '\0';
-    return text + strlen(kind->open);
+    end[-1] = '\0';
+    return text + 1;
 }
 
 bool typed_needs_quotes(const char *text) {
-    const size_t bytes = strlen(text);
-    return quotes_at(text) != NULL || blank_bytes(text) > 0 ||
-           (bytes > 0 && blank_bytes(text + bytes - 1) == 1) ||
-           (bytes > 1 && blank_bytes(text + bytes - 2) == 2);
+    return is_quote(text[0]) || is_blank(text[0]) || typed_is_pasted(text) ||
+           (text[0] != '\0' && is_blank(text[strlen(text) - 1]));
 }

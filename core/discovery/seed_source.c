@@ -72,18 +72,12 @@ static void item_problem(struct output *out, unsigned line, const char *item, co
 
 static void item_resolve(struct output *out, unsigned line, const char *item) {
     struct host_port parsed;
-    const char *error = host_port_parse_seed(item, &parsed);
-    if (parsed.is_malformed_ipv4) {
-        item_problem(
-            out, line, item,
-            error != NULL
-                ? error
-                : "this short, octal or hexadecimal IPv4 address is used, but may be a typo");
-    } else if (error != NULL) {
+    const char *error = host_port_parse(item, &parsed);
+    if (error != NULL) {
         item_problem(out, line, item, "srv:, file: and exec: can be used only in `join`");
-    }
-    if (error == NULL && (parsed.is_numeric || out->count < out->capacity) &&
-        !host_port_resolve_more(&parsed, out->addresses, &out->count, out->capacity, &error)) {
+    } else if ((parsed.is_numeric || out->count < out->capacity) &&
+               !host_port_resolve_more(&parsed, out->addresses, &out->count, out->capacity,
+                                       &error)) {
         item_problem(out, line, item, error);
     }
 }
@@ -115,11 +109,11 @@ static void text_resolve(struct text *text, struct output *out) {
     if (text->is_cut) {
         unfinished_drop(text);
     }
-    const char *error = plain_text_make(text->all, &text->bytes);
+    const char *error = plain_text_make(text->all, &text->bytes, sizeof(text->all));
     if (error != NULL) {
         seed_query_problem(out->query, "the seed list %s", error);
     }
-    /* Seeds that precede a NUL byte are still usable, but fragments of UTF-16 are not. */
+    /* Complete seeds are still usable after an error, but fragments of UTF-16 are not. */
     if (error != NULL && strchr(text->all, ':') == NULL) {
         return;
     }
@@ -272,7 +266,7 @@ static void command_resolve(const char *path, struct output *out) {
 
 static void host_resolve(const char *seed, struct output *out) {
     struct host_port parsed;
-    const char *error = host_port_parse_seed(seed, &parsed);
+    const char *error = host_port_parse(seed, &parsed);
     if (error != NULL) {
         seed_query_problem(out->query, "%s", error);
         return;

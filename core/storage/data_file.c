@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <sodium/utils.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -98,32 +99,12 @@ bool data_file_set_aside(const struct data_file *file) {
 
 /* Hexadecimal */
 
-static const char digits[] = "0123456789abcdef";
-
-/* Returns -1 if the character is not a digit. */
-static int digit_of(char character) {
-    const char *digit = character == '\0' ? NULL : strchr(digits, character);
-    return digit != NULL ? (int)(digit - digits) : -1;
-}
-
 char *data_hex_write(const uint8_t *bytes, size_t count, char *text_out) {
-    for (size_t i = 0; i < count; i++) {
-        *text_out++ = digits[bytes[i] >> 4];
-        *text_out++ = digits[bytes[i] & 15];
-    }
-    return text_out;
+    return sodium_bin2hex(text_out, 2 * count + 1, bytes, count) + 2 * count;
 }
 
 bool data_hex_read(const char *text, size_t count, uint8_t *bytes_out) {
-    for (size_t i = 0; i < count; i++) {
-        const int upper = digit_of(text[2 * i]);
-        const int lower = upper < 0 ? -1 : digit_of(text[2 * i + 1]);
-        if (lower < 0) {
-            return false;
-        }
-        bytes_out[i] = (uint8_t)(upper << 4 | lower);
-    }
-    return true;
+    return sodium_hex2bin(bytes_out, count, text, 2 * count, NULL, NULL, NULL) == 0;
 }
 
 /* NAME.generation */

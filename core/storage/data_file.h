@@ -43,7 +43,7 @@ enum henge_status data_file_read(const struct data_file *file, char *text_out, s
 enum henge_status data_file_write(const struct data_file *file, const char *text, size_t bytes);
 /* Returns 0 if the file does not exist. */
 size_t data_file_size(const struct data_file *file);
-/* Writes two digits for each byte, and no NUL. Returns the end of the text. */
+/* Writes two digits for each byte, and a NUL. Returns the address of that NUL. */
 char *data_hex_write(const uint8_t *bytes, size_t count, char *text_out);
 /* Decodes `count` bytes. Returns false if the text has a character that is not a hex digit. */
 bool data_hex_read(const char *text, size_t count, uint8_t *bytes_out);

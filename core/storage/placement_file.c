@@ -22,7 +22,7 @@ static size_t format(const struct saved_placement *placement, char text_out[TEXT
     if (!placement->has_place) {
         return (size_t)bytes;
     }
-    *data_hex_write(placement->tokens.choices, placement->tokens.choices_bytes, choices) = '\0';
+    (void)data_hex_write(placement->tokens.choices, placement->tokens.choices_bytes, choices);
     return (size_t)bytes +
            (size_t)snprintf(text_out + bytes, TEXT_BYTES - (size_t)bytes,
                             "salt_hash = %" PRIu64 "\neven_zones = %d\nvnodes = %u\nchoices = %s\n"

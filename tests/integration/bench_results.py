@@ -460,7 +460,7 @@ class Files(Case):
         for contents, message in (
                 ("", "is empty"),
                 (text + "\n{\n,}", "line 3"),
-                (text.replace("\\u00e9", "\u00e9"), "save the file as UTF-8"),
+                (text.replace("\\u00e9", "\u00e9"), "iconv -f WINDOWS-1252"),
                 (text.replace("7", '"7"'), "run 1, rows[1], value must be a number"),
                 (text.replace("5", '"5"'), "n must be the number of nodes"),
                 (json.dumps({**old_run(7), "failed": "True"}), "failed must be a boolean"),
@@ -473,7 +473,7 @@ class Files(Case):
             image.truncate(1 << 40)
         self.assertIn("too large", self.bench("--simulate --scenario image", 2, timeout=60))
         self.assertIn("too large", self.bench("--read image", 1, timeout=60))
-        self.assertIn("not a text file", self.bench("--read /dev/zero", 1, timeout=60))
+        self.assertIn("has a NUL byte", self.bench("--read /dev/zero", 1, timeout=60))
 
     def test_running_out_of_memory_is_reported(self) -> None:
         def limit() -> None:

@@ -169,33 +169,18 @@ class Seeds(Case):
             self.expect_members(f"n{number}", number + 2)
         self.wait_for_log("n2", f"{self.dir}/seeds': line 3: \"10.0.0.1:x\": the port must be")
 
-    def test_a_malformed_ipv4_seed_causes_a_warning_and_is_not_contacted(self):
-        self.start("seed")
-        seeds = [f"{host}:7946" for host in INVALID_IPV4]
-        (self.dir / "seeds").write_text("\n".join(seeds))
-        flags = ["--bind", "127.0.0.1:0", "--join", ",".join([*seeds, f"file:{self.dir}/seeds"])]
-        validated = self.run_henged("--validate", *flags)
-        self.assertEqual(validated.returncode, 0, validated.stderr)
-        self.assertIn(f'line 1: "{seeds[0]}": not a valid IPv4', validated.stderr)
-        self.start("n", *flags)
-        for seed in seeds:
-            self.assertIn(f"seed {seed} is ignored: not a valid IPv4", validated.stderr)
-            self.wait_for_log("n", f"seed {seed} is ignored")
-        self.wait_for_log("n", f'line 1: "{seeds[0]}": not a valid IPv4')
-        self.assertEqual(self.henge("n", "join", *seeds, "--timeout", "1s").returncode, 1)
-        self.assertNotIn("member n ", (self.dir / "seed.log").read_text())
+    def test_a_malformed_ipv4_seed_is_an_error(self):
+        for host in UNUSUAL_IPV4 + INVALID_IPV4:
+            validated = self.run_henged("--validate", "--join", f"{host}:7946")
+            self.assertEqual(validated.returncode, 2, host)
+            self.assertIn("not a valid IPv4 address", validated.stderr)
 
-    def test_an_unusual_ipv4_seed_causes_a_warning_and_is_used(self):
+    def test_the_path_of_a_seeds_file_may_contain_a_blank(self):
         self.start("seed")
-        (self.dir / "seeds").write_text("127.1:7946\n")
-        seeds = [f"{host}:7946" for host in UNUSUAL_IPV4]
-        for number, seed in enumerate([*seeds, f"file:{self.dir}/seeds"]):
-            self.start(f"n{number}", "--bind", "127.0.0.1:0", "--join", seed)
-            self.expect_members(f"n{number}", number + 2)
-            self.wait_for_log(f"n{number}", f"seed {seed} is read as 127.0.0.1:7946"
-                              if seed in seeds else "may be a typo")
-        self.start("late", "--bind", "127.0.0.1:0")
-        self.assertEqual(self.henge("late", "join", "127.1:7946", "--timeout", "1m").returncode, 0)
+        (self.dir / "my cluster").mkdir()
+        (self.dir / "my cluster/seeds").write_text("127.0.0.1:7946\r\n", "utf-16")
+        self.start("n", "--bind", "127.0.0.1:0", "--join", f"file:{self.dir}/my cluster/seeds")
+        self.expect_members("n", 2)
 
     def test_a_large_srv_answer_is_sampled(self):
         self.start("seed")
@@ -283,35 +268,19 @@ class Validation(Case):
         self.assertEqual(self.info("n")["name"], "n")
 
 
-class Flags(Case):
-    RELEASED = """
-        advertise affinity bind config control data-dir datagram-bytes dead-shown-s exchange-keys
-        gossip-burst gossip-fanout gossip-packets-per-s gossip-tick-ms gossip-window-ms
-        health-failing-percent health-members-percent health-slow-ms health-slow-percent help http
-        insecure join key key-file label live-views-max log-format log-level members-max meta name
-        networks nodes-max preset print-config probe-indirect probe-period-ms probe-skipped-periods
-        probe-timeout-max-ms probe-timeout-min-ms profile publish-window-max-ms publish-window-ms
-        random-seed readers-max ready-fd realtime-priority receive-buffers region
-        rejoin-after-eviction remote require-replay-protection ring-await-data ring-compact
-        ring-installed-bytes-max ring-points-max ring-rejoin-hold-ms ring-removal-delay-ms
-        ring-roles ring-salt ring-token-choices role suspicion-max-factor threads tombstone-hours
-        transport usage verify-members verify-verdicts version vnodes weight zone""".split()
-
-    def test_released_abbreviations_keep_their_meaning(self):
-        current = re.findall(r"--([a-z0-9-]+)", self.run_henged("--help-all").stdout)
-        new = set(current) - set(self.RELEASED)
-        self.assertIn("exit-code-on-conflict", new)
-        for flag in self.RELEASED:
-            for prefix in (flag[:end] for end in range(1, len(flag))):
-                if (sum(other.startswith(prefix) for other in self.RELEASED) == 1
-                        and any(other.startswith(prefix) for other in new)):
-                    with self.subTest(prefix):
-                        short, full = (self.run_henged("--print-config", "--" + name, "no")
-                                       for name in (prefix, flag))
-                        self.assertEqual((short.returncode, short.stdout),
-                                         (full.returncode, full.stdout), short.stderr)
-                        self.assertNotIn("ambiguous", short.stderr)
-        self.assertIn("exchange_keys = no", self.run_henged("--print-config", "--ex=no").stdout)
+class Encodings(Case):
+    def test_the_command_in_an_error_converts_the_file(self):
+        text = "# ours\nzone = zürich\nrole = db\n"
+        for contents in (text.encode("cp1252"), text.encode("utf-16-le"),
+                         text.replace("\n", "\r").encode()):
+            with self.subTest(contents):
+                (self.dir / "FILE").write_bytes(contents)
+                error = self.run_henged("--print-config", "--config", "FILE").stderr
+                command = re.search(r"(?:as in|with): (.*FILE)", error)[1]
+                subprocess.run(f"{command} >conf", shell=True, check=True, cwd=self.dir)
+                printed = self.run_henged("--print-config", "--config", "conf").stdout
+                self.assertRegex(printed, "zone = zürich")
+                self.assertRegex(printed, "role = db")
 
 
 class Warnings(Case):

@@ -33,7 +33,7 @@ printf 'nodes 4\nat 3 crash 9\n' >"$scratch/wrong.sim"
 printf 'nodes 4\nat 3 pause 1 for 0\n' >"$scratch/ever.sim"
 expect 2 "$scratch/ever.sim:2: for 0" "$sim" --scenario "$scratch/ever.sim"
 printf 'nodes 4\nat 3 crash 1\n\0at 4 crash 2\n' >"$scratch/nul.sim"
-expect 2 "$scratch/nul.sim:3: is not a text file: it has a NUL byte" "$sim" --scenario "$scratch/nul.sim"
+expect 2 "$scratch/nul.sim has a NUL byte" "$sim" --scenario "$scratch/nul.sim"
 expect 2 'dissemination:4: the mark at 110 s is not before the end, at 60 s' \
     "$sim" --scenario dissemination --nodes 8 --duration 60
 expect 2 "$scratch/wrong.sim:2: hosts are 0..3" "$sim" --scenario "$scratch/wrong.sim"

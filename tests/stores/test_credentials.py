@@ -18,12 +18,10 @@ from stub_server import StubServer  # noqa: E402
 
 ENCODINGS = (lambda text: text.strip().encode(), lambda text: text.encode("utf-8-sig"),
              lambda text: text.replace("\n", "\r\n").encode("utf-16"),
-             lambda text: text.replace("\n", "\r").encode(),
              lambda text: f"\n \n{text}\n\t\n".encode(),
-             lambda text: textwrap.indent(text, "    ").replace("\n", " \n").encode(),
-             lambda text: f'"{text.strip()}"\n'.encode())
-PEM_LAYOUTS = (lambda text: text.replace("\n", "\\n"), lambda text: text.replace("\n", " "),
-               lambda text: text.replace("\n", "\n\n"), lambda text: f"Bag Attributes\n{text}")
+             lambda text: textwrap.indent(text, "    ").replace("\n", " \n").encode())
+MISLAID_PEM = (lambda text: text.replace("\n", "\\n"), lambda text: text.replace("\n", " "),
+               lambda text: f'"{text.strip()}"\n', lambda text: text.strip() + text)
 
 
 def text_of(path):
@@ -48,19 +46,43 @@ def read_once(driver, server, **files):
 
 def saved_forms(driver, server, tls, other):
     good = {"ca": tls.ca, "cert": tls.cert, "key": tls.key}
-    for form in ENCODINGS + PEM_LAYOUTS:
+    for form in (*ENCODINGS, lambda text: f"Bag Attributes\n{text}"):
         files = {name: save(name, form(text_of(path))) for name, path in good.items()}
         expect(read_once(driver, server, **files), "NOT_FOUND")
-    for form in (*ENCODINGS, lambda text: f"Bearer {text}"):
+    for form in (*ENCODINGS, lambda text: f"Bearer {text}", lambda text: f'"{text.strip()}"'):
         expect(read_once(driver, server, **good, password=save("token", form(f"{SECRET}\n"))),
                "NOT_FOUND")
         assert server.requests[-1].authorization == f"Bearer {SECRET}"
 
-    joined = save("joined", text_of(tls.cert).strip() + "\ufeff" + text_of(tls.key))
-    bundle = save("bundle", text_of(other.ca).strip() + text_of(tls.ca))
+    joined = save("joined", text_of(tls.cert) + "\ufeff" + text_of(tls.key))
+    bundle = save("bundle", text_of(other.ca) + textwrap.indent(text_of(tls.ca), "  "))
     expect(read_once(driver, server, ca=bundle, cert=joined), "NOT_FOUND")
     retired = save("retired", text_of(other.ca) + textwrap.indent(text_of(tls.ca), "# "))
     expect(read_once(driver, server, **{**good, "ca": retired}), "REFUSED", "ca_file")
+
+
+def conversions(driver, server, tls, other):
+    """A block that OpenSSL would skip is an error, and the command in it makes the file usable."""
+    for form in MISLAID_PEM:
+        retired = "# " + text_of(other.ca).replace("\n", " ") + "\n"
+        save("FILE", retired + form(text_of(tls.ca)))
+        done = validate(server, {"ca": "FILE"})
+        assert done.returncode == 2 and "other text on a BEGIN or END line" in done.stderr, done
+        command = done.stderr.split("convert it with: ")[1].splitlines()[0]
+        ca = save("ca", subprocess.check_output(command, shell=True))
+        assert text_of(ca).count("BEGIN") == form(text_of(tls.ca)).count("BEGIN")
+        expect(read_once(driver, server, ca=ca, cert=tls.cert, key=tls.key), "NOT_FOUND")
+
+    der = save("cert.der", openssl("x509", "-in", tls.cert, "-outform", "DER"))
+    key = save("key.der", openssl("pkey", "-in", tls.key, "-outform", "DER"))
+    both = save("both.p12", openssl("pkcs12", "-export", "-in", tls.cert, "-inkey", tls.key,
+                                    "-passout", "pass:"))
+    encoded = save("encoded", base64.b64encode((text_of(tls.cert) + text_of(tls.key)).encode()))
+    for pem in (openssl("x509", "-inform", "DER", "-in", der)
+                + openssl("pkey", "-inform", "DER", "-in", key),
+                openssl("pkcs12", "-in", both, "-nodes", "-passin", "pass:"),
+                subprocess.check_output(["base64", "-d", encoded])):
+        expect(read_once(driver, server, ca=tls.ca, cert=save("cert", pem)), "NOT_FOUND")
 
 
 def rotation(driver, server, tls, other):
@@ -104,8 +126,9 @@ def unusable_files(driver, server, tls, other):
     good = {"ca": tls.ca, "cert": tls.cert, "key": tls.key}
     assert validate(server, good).returncode == 0
     for name, content, words in (
-            ("ca", "text\n", "ca_file contains no PEM certificate"),
-            ("ca", "", "ca_file contains no PEM certificate"),
+            ("ca", "text\n", "ca_file contains no PEM block"),
+            ("ca", "", "ca_file contains no PEM block"),
+            ("ca", text_of(tls.ca) + text_of(other.ca)[20:], "ca_file contains a damaged"),
             ("ca", text_of(tls.ca)[:300], "ca_file contains a damaged or truncated"),
             ("ca", base64.b64encode(text_of(tls.ca).encode()), "base64 -d"),
             ("cert", text_of(tls.cert).replace("MII", "AAA", 1), "cert_file contains a damaged"),
@@ -138,7 +161,7 @@ with tempfile.TemporaryDirectory() as scratch:
     os.chdir(scratch)
     pair = Certificates(scratch), Certificates(scratch, "other")
     stub = StubServer(*pair)
-    for scenario in (saved_forms, rotation, unusable_files):
+    for scenario in (saved_forms, conversions, rotation, unusable_files):
         with Driver() as store_driver:
             print(scenario.__name__, flush=True)
             scenario(store_driver, stub, *pair)

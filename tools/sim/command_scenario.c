@@ -17,7 +17,7 @@ enum { NODES_DEFAULT = 5 };
 /* NULL with errno. *bytes_out: there may be a NUL before the one behind the last. */
 static char *read_file(const char *path, size_t *bytes_out) {
     FILE *in = fopen(path, "r");
-    char *text = in != NULL ? malloc(SCENARIO_BYTES_MAX + 1) : NULL;
+    char *text = in != NULL ? malloc(PLAIN_TEXT_CAPACITY(SCENARIO_BYTES_MAX)) : NULL;
     size_t bytes = text != NULL ? fread(text, 1, SCENARIO_BYTES_MAX + 1, in) : 0;
     int error = in == NULL || text == NULL || ferror(in) ? errno
                 : bytes > SCENARIO_BYTES_MAX             ? EFBIG
@@ -37,12 +37,8 @@ static char *read_file(const char *path, size_t *bytes_out) {
 
 /* As a configuration file is read. */
 static bool make_plain(struct scenario *scenario, const char *file, char *text, size_t bytes) {
-    const char *instead = plain_text_make(text, &bytes);
-    unsigned line = 1;
-    for (const char *at = text; instead != NULL && *at != '\0'; at++) {
-        line += *at == '\n';
-    }
-    return instead == NULL || scenario_fail(scenario, "%.60s:%u: %s", file, line, instead);
+    const char *problem = plain_text_make(text, &bytes, PLAIN_TEXT_CAPACITY(bytes));
+    return problem == NULL || scenario_fail(scenario, "%.60s %s", file, problem);
 }
 
 static bool read_scenario(struct scenario *scenario, const struct command *command) {

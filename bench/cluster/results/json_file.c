@@ -4,7 +4,6 @@
 #include "bench/cluster/cluster.h"
 #include "bench/cluster/results/request.h"
 #include <errno.h>
-#include <iconv.h>
 #include <limits.h>
 #include <malloc.h>
 #include <math.h>
@@ -17,7 +16,7 @@ enum {
 };
 
 struct text {
-    char *bytes; /* with space for a NUL */
+    char *bytes; /* of PLAIN_TEXT_CAPACITY(size) */
     size_t size;
 };
 
@@ -76,7 +75,7 @@ static struct text text_read(FILE *file) {
     }
     do {
         const size_t wanted = BLOCK_BYTES + text.size / 4;
-        char *grown = realloc(text.bytes, text.size + wanted + 1);
+        char *grown = realloc(text.bytes, PLAIN_TEXT_CAPACITY(text.size + wanted));
         if (grown == NULL || (double)text.size > size_max) {
             exit_too_large();
         }
@@ -84,30 +83,6 @@ static struct text text_read(FILE *file) {
         text.size += fread(text.bytes + text.size, 1, wanted, file);
     } while (!feof(file) && !ferror(file) && starts_like_json(text));
     return text;
-}
-
-/* plain_text_make converts UTF-16 only if it is all ASCII, and reports what is left unconverted. */
-static void text_convert_utf16(struct text *text) {
-    if (text->size < 2 ||
-        (memcmp(text->bytes, "\xff\xfe", 2) != 0 && memcmp(text->bytes, "\xfe\xff", 2) != 0)) {
-        return;
-    }
-    iconv_t converter = iconv_open("UTF-8", "UTF-16");
-    if ((intptr_t)converter == -1) {
-        return;
-    }
-    size_t unread = text->size, space = text->size / 2 * 3;
-    char *converted = malloc(space + 1), *from = text->bytes, *to = converted;
-    if (converted == NULL) {
-        exit_too_large();
-    }
-    if (iconv(converter, &from, &unread, &to, &space) == (size_t)-1) {
-        free(converted);
-    } else {
-        free(text->bytes);
-        *text = (struct text){converted, (size_t)(to - converted)};
-    }
-    iconv_close(converter);
 }
 
 /* JSON. */
@@ -143,7 +118,7 @@ static json_t *text_parse(const char *path, struct text text) {
             }
             const bool is_encoding = json_error_code(&error) == json_error_invalid_utf8;
             request_error("cannot read JSON results from %s, line %d: %s%s", path, error.line,
-                          error.text, is_encoding ? "; save the file as UTF-8" : "");
+                          error.text, is_encoding ? "; it " PLAIN_TEXT_NOT_UTF8 : "");
             json_decref(documents);
             return NULL;
         }
@@ -160,8 +135,8 @@ static json_t *text_parse(const char *path, struct text text) {
 }
 
 static json_t *text_decode(const char *path, struct text *text) {
-    text_convert_utf16(text);
-    const char *problem = plain_text_make(text->bytes, &text->size);
+    const char *problem =
+        plain_text_make(text->bytes, &text->size, PLAIN_TEXT_CAPACITY(text->size));
     if (problem != NULL) {
         request_error("%s %s", path, problem);
         return NULL;

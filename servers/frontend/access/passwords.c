@@ -135,9 +135,7 @@ static const char *add_line(struct passwords *passwords, struct slice saved, siz
         return NULL;
     }
     const struct login shown = login_of(line, visible), literal = login_of(saved, without_spaces);
-    /* A crash can leave a file full of zeros, which anyone could guess. */
-    if (shown.user.size == 0 || shown.password.size == 0 ||
-        memchr(line.bytes, '\0', line.size) != NULL) {
+    if (shown.user.size == 0 || shown.password.size == 0) {
         return "expected PASSWORD or USER:PASSWORD";
     }
     if (line.size > LINE_BYTES_MAX || passwords->count == PASSWORDS_MAX) {
@@ -156,8 +154,23 @@ static const char *add_line(struct passwords *passwords, struct slice saved, siz
                : "OpenSSL cannot compute SHA-256";
 }
 
+/* A password may be any bytes but NUL, even ones that start like UTF-16 or contain a CR. So this
+ * touches only a file that is certainly text. Returns NULL, or an error. */
+static const char *decode(struct secret_file *file) {
+    if (file->size <= 2 || memchr(file->bytes, '\0', file->size) != NULL) {
+        const char *problem = plain_text_decode(file->bytes, &file->size, file->capacity);
+        if (problem != NULL || memchr(file->bytes, '\0', file->size) != NULL) {
+            return problem != NULL ? problem : PLAIN_TEXT_HAS_NUL;
+        }
+    }
+    const struct slice all = {file->bytes, file->size};
+    const bool ends_lines_with_cr = contains(visible(all.bytes, all.bytes + all.size), "\r") &&
+                                    all.bytes[all.size - 1] == '\r' && !contains(all, "\n");
+    return ends_lines_with_cr && plain_text_is_utf8(all.bytes, all.size) ? PLAIN_TEXT_HAS_CR : NULL;
+}
+
 static bool parse(const char *path, struct secret_file *file, struct passwords *out, char *reason) {
-    const char *problem = plain_text_decode(file->bytes, &file->size);
+    const char *problem = decode(file);
     if (problem != NULL) {
         snprintf(reason, HENGE_REASON_BYTES, "password_file %s %s", path, problem);
         return false;

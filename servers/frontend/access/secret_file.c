@@ -1,6 +1,8 @@
 /* secret_file.c - see secret_file.h. */
 #include "servers/frontend/access/secret_file.h"
 
+#include "base/plain_text.h"
+
 #include <errno.h>
 #include <henge/config.h>
 #include <stdio.h>
@@ -16,16 +18,17 @@ static int read_all(FILE *stream, size_t bytes_max, struct secret_file *out) {
     }
     /* A pipe has no size. */
     const bool has_size = status.st_size > 0 && (size_t)status.st_size < bytes_max;
-    out->capacity = (has_size ? (size_t)status.st_size : bytes_max) + 1;
+    const size_t size_max = has_size ? (size_t)status.st_size : bytes_max;
+    out->capacity = PLAIN_TEXT_CAPACITY(size_max);
     out->bytes = malloc(out->capacity);
     if (out->bytes == NULL) {
         return ENOMEM;
     }
-    out->size = fread(out->bytes, 1, out->capacity, stream);
+    out->size = fread(out->bytes, 1, size_max + 1, stream);
     if (ferror(stream)) {
         return errno;
     }
-    if (out->size == out->capacity) {
+    if (out->size > size_max) {
         return has_size ? EAGAIN : EFBIG; /* the former if it is still being written */
     }
     return 0;

@@ -8,7 +8,7 @@
 
 struct secret_file {
     char *bytes;
-    size_t size, capacity; /* there is always a spare byte */
+    size_t size, capacity; /* the capacity suffices for base/plain_text.h */
 };
 
 /* `setting` names the file in `reason`, which has HENGE_REASON_BYTES. */

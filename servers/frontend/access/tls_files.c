@@ -1,7 +1,4 @@
-/* tls_files.c - see tls_files.h.
- *
- * OpenSSL's own loaders silently skip a certificate that is indented or follows a byte-order mark,
- * as in a concatenated chain, so the files are normalized first. */
+/* tls_files.c - see tls_files.h. */
 #include "servers/frontend/access/tls_files.h"
 
 #include "base/pem.h"
@@ -11,7 +8,6 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -126,24 +122,17 @@ static void explain(const char *setting, const char *path, const char *problem, 
 static bool use_file(const struct loader *loader, const char *setting, const char *path,
                      bool (*use)(const struct loader *loader, BIO *pem), char *reason) {
     struct secret_file file;
-    char *blocks = NULL;
     if (!secret_file_read(setting, path, FILE_BYTES_MAX, &file, reason)) {
         return false;
     }
-    /* OpenSSL can still find the blocks in some files that are not plain text. */
-    const char *problem = pem_extract(file.bytes, file.size, &blocks);
-    BIO *pem =
-        problem == NULL ? BIO_new_mem_buf(blocks, -1) : BIO_new_mem_buf(file.bytes, (int)file.size);
+    const char *problem = pem_extract(file.bytes, &file.size, file.capacity);
+    BIO *pem = problem == NULL ? BIO_new_mem_buf(file.bytes, (int)file.size) : NULL;
     const bool is_used = pem != NULL && use(loader, pem);
     if (!is_used) {
         explain(setting, path, problem, reason);
     }
     ERR_clear_error();
     BIO_free(pem);
-    if (blocks != NULL) {
-        explicit_bzero(blocks, strlen(blocks));
-        free(blocks);
-    }
     secret_file_free(&file);
     return is_used;
 }

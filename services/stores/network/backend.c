@@ -76,8 +76,7 @@ static void blame_tls_files(struct network_store *store, struct store_call *call
 static void run(void *state, struct store_call *call) {
     struct network_store *store = state;
     store->writes_in_doubt = 0;
-    if (!http_client_refresh(store)) {
-        store_call_fail(call, HENGE_NO_MEMORY, "out of memory");
+    if (!http_client_refresh(store, call)) {
         return;
     }
     fail_unsent(store, call);

@@ -13,8 +13,6 @@
 
 enum { FILE_BYTES_MAX = 16 << 20, PIPE_BYTES_MAX = 64 << 10 };
 
-#define NO_BREAK_SPACE "\xc2\xa0"
-
 struct content {
     char *bytes; /* followed by a NUL */
     size_t size, capacity;
@@ -41,13 +39,14 @@ static int read_all(int fd, struct content *content) {
     if (info.st_size > FILE_BYTES_MAX) {
         return EFBIG;
     }
-    content->capacity = (info.st_size > 0 ? (size_t)info.st_size : PIPE_BYTES_MAX) + 1;
+    const size_t size_max = info.st_size > 0 ? (size_t)info.st_size : PIPE_BYTES_MAX;
+    content->capacity = PLAIN_TEXT_CAPACITY(size_max);
     content->bytes = calloc(1, content->capacity);
     if (content->bytes == NULL) {
         return ENOMEM;
     }
     for (ssize_t count = 1; count > 0; content->size += (size_t)count) {
-        count = read(fd, content->bytes + content->size, content->capacity - 1 - content->size);
+        count = read(fd, content->bytes + content->size, size_max - content->size);
         if (count < 0) {
             return content->size > 0 && errno == EAGAIN ? 0 : errno;
         }
@@ -97,7 +96,7 @@ bool credential_read_line(const char *setting, const char *path, char line_out[S
     struct content content = {0};
     bool is_read = load(setting, path, &content, reason_out);
     if (is_read) {
-        const char *problem = plain_text_make(content.bytes, &content.size);
+        const char *problem = plain_text_make(content.bytes, &content.size, content.capacity);
         problem = problem != NULL ? problem : take_line(content.bytes, line_out);
         is_read = problem == NULL || explain(reason_out, setting, problem);
     }
@@ -108,44 +107,30 @@ bool credential_read_line(const char *setting, const char *path, char line_out[S
     return is_read;
 }
 
-/* Returns the length of the space character that starts at `text`, or 0. */
-static size_t space_bytes(const char *text) {
-    return *text == ' ' || *text == '\t' ? 1 : strncmp(text, NO_BREAK_SPACE, 2) == 0 ? 2 : 0;
-}
-
 bool credential_trim(char *line) {
     const size_t length = strlen(line);
-    size_t first = 0;
-    while (space_bytes(line + first) > 0) {
-        first += space_bytes(line + first);
+    struct plain_span text = plain_text_trim(line, length);
+    if (text.size > 2 && strchr("\"'", text.bytes[0]) != NULL &&
+        text.bytes[text.size - 1] == text.bytes[0]) {
+        text = (struct plain_span){text.bytes + 1, text.size - 2};
     }
-    size_t end = first;
-    for (size_t at = first; at < length;) {
-        const size_t space = space_bytes(line + at);
-        at += space > 0 ? space : 1;
-        end = space > 0 ? end : at;
-    }
-    if (end - first > 2 && strchr("\"'", line[first]) != NULL && line[end - 1] == line[first]) {
-        first++;
-        end--;
-    }
-    memmove(line, line + first, end - first);
-    line[end - first] = '\0';
-    return end - first < length;
+    memmove(line, text.bytes, text.size);
+    line[text.size] = '\0';
+    return text.size < length;
 }
 
 char *credential_read_pem(const char *setting, const char *path,
                           char reason_out[HENGE_REASON_BYTES]) {
     struct content content = {0};
-    char *pem = NULL;
     if (load(setting, path, &content, reason_out)) {
-        const char *problem = pem_extract(content.bytes, content.size, &pem);
-        if (problem != NULL) {
-            (void)explain(reason_out, setting, problem);
+        const char *problem = pem_extract(content.bytes, &content.size, content.capacity);
+        if (problem == NULL) {
+            return content.bytes;
         }
+        (void)explain(reason_out, setting, problem);
     }
     content_free(&content);
-    return pem;
+    return NULL;
 }
 
 void credential_free(char *text) {

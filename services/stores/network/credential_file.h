@@ -20,7 +20,7 @@ bool credential_read_line(const char *setting, const char *path, char line_out[S
 /* Removes the spaces and quotes around a line. Returns whether there were any. */
 bool credential_trim(char *line);
 
-/* Returns the PEM blocks of a file in their canonical form (base/pem.h), or NULL. */
+/* Returns the PEM blocks of a file (base/pem.h), or NULL. */
 char *credential_read_pem(const char *setting, const char *path,
                           char reason_out[HENGE_REASON_BYTES]);
 

@@ -162,7 +162,7 @@ static void pass_tls_files(const struct http_client *client) {
 #endif
 }
 
-bool http_client_refresh(struct network_store *store) {
+bool http_client_refresh(struct network_store *store, struct store_call *call) {
     struct http_client *client = store->client;
     struct tls_files files;
     char reason[HENGE_REASON_BYTES];
@@ -172,12 +172,20 @@ bool http_client_refresh(struct network_store *store) {
         tls_files_release(&files);
         return true;
     }
+    if (!is_read) { /* libcurl would read the files itself, and might skip a certificate */
+        tls_files_release(&files);
+        store_call_fail(call, HENGE_INVALID, "%s", reason);
+        return false;
+    }
     tls_files_release(&client->tls);
     client->tls = files;
     pass_tls_files(client);
     client->curl->multi_cleanup(client->multi);
     client->multi = client->curl->multi_init();
     client->keeps_tls = client->multi != NULL;
+    if (client->multi == NULL) {
+        store_call_fail(call, HENGE_NO_MEMORY, "out of memory");
+    }
     return client->multi != NULL;
 }
 

@@ -27,8 +27,8 @@ void http_client_destroy(struct http_client *client);
 
 /* Reads the TLS files, and closes all connections if they have changed, because a server
  * authenticates a connection by the certificate of its handshake. Unusable files, as found in the
- * middle of a rotation, do not replace those in use. Returns false if memory runs out. */
-bool http_client_refresh(struct network_store *store);
+ * middle of a rotation, do not replace those in use. Returns false after failing the call. */
+bool http_client_refresh(struct network_store *store, struct store_call *call);
 /* Makes the next refresh adopt whatever the files contain. */
 void http_client_forget_tls_files(struct http_client *client);
 

@@ -61,13 +61,17 @@ Test(passwords, invisible_characters_are_optional_in_a_login) {
     cr_expect_eq(passwords.digests_count, 4u);
 }
 
-Test(passwords, other_encodings_and_line_endings_are_converted) {
+Test(passwords, utf16_is_converted_and_other_forms_are_named) {
     cr_assert(LOAD("\xff\xfe#\0\r\0\n\0p\0w\0\r\0\n\0"), "%s", reason);
     cr_expect(accepts("pw") && passwords.digests_count == 1 && passwords.ends_with_newline);
-    cr_assert(LOAD("# clients\rfirst\rsecond\r"), "%s", reason);
-    cr_expect(accepts("first") && accepts("second") && passwords.digests_count == 2);
-    cr_expect_not(LOAD("\xff\xfep\0\xe9\0"));
-    cr_expect(strstr(reason, "save it as UTF-8") != NULL, "%s", reason);
+    cr_assert(LOAD("\xff\xfe\xc6\x5b\x01\x78\xc6\x5b\x01\x78\xc6\x5b\n\0"), "%s", reason);
+    cr_expect(accepts("\xe5\xaf\x86\xe7\xa0\x81\xe5\xaf\x86\xe7\xa0\x81\xe5\xaf\x86")); /* longer */
+    cr_assert(LOAD("first\r"), "%s", reason);
+    cr_expect(accepts("first"));
+    cr_expect_not(LOAD("first\rsecond\r"));
+    cr_expect(strstr(reason, "end in CR alone") != NULL, "%s", reason);
+    cr_expect_not(LOAD("p\0w\0"));
+    cr_expect(strstr(reason, "iconv -f UTF-16LE") != NULL, "%s", reason);
     cr_expect_not(LOAD("\xff\xfe"));
     cr_expect_not(LOAD("\0\0\0\0\0\0\0\0"));
 }

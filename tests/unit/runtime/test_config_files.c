@@ -45,15 +45,14 @@ Test(config_files, encodings_line_ends_and_quotes_do_not_matter) {
         "name = n1\nbind = 127.0.0.1:7001\nzone = east\nlabel = prod\n",
         "\xef\xbb\xbfname = n1\r\nbind = 127.0.0.1:7001\r\nzone = east\r\nlabel = prod\r\n",
         "name = n1\nbind = 127.0.0.1:7001\n\xef\xbb\xbf# appended\n\xef\xbb\xbfzone = east\nlabel = prod\n",
-        "name = n1\rbind = 127.0.0.1:7001\rzone = east\rlabel = prod",
+        "name = n1\r\r\nbind = 127.0.0.1:7001\r \nzone = east\nlabel = prod\r",
         "name = n1\r\nbind = 127.0.0.1:7001\nzone = east\r\nlabel = prod\n\n \n",
         "name = \"n1\"\nbind = '127.0.0.1:7001'\nzone = \"east\" # the \"first\"\nlabel = \"prod\"\n",
         "HENGE_NAME=n1\nHENGE_BIND=127.0.0.1:7001\nHENGE_ZONE=east\nexport HENGE_LABEL=prod\n",
         "Name = n1\nBIND = 127.0.0.1:7001\nZone = east\nLABEL = prod\n",
         "--name=n1\n--bind=127.0.0.1:7001\n--zone = east\n--label=prod\n",
         "---\nname: n1\nbind: 127.0.0.1:7001\nzone: 'east'\n\"label\": prod\n",
-        ("; of INI\nname\xc2\xa0= n1\nbind = 127.0.0.1:7001\nzone =\xc2\xa0"
-         "east\nlabel = prod # a:b=c\n"),
+        "; caf\xe9\nname = n1\nbind = 127.0.0.1:7001\nzone = east # \xfc\nlabel = prod # a:b=c\n",
     };
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         cr_assert_eq(load(files[i], strlen(files[i])), HENGE_OK, "%zu: %s", i, reason);
@@ -64,15 +63,13 @@ Test(config_files, encodings_line_ends_and_quotes_do_not_matter) {
     }
 }
 
-Test(config_files, ascii_in_utf16_is_read) {
-    static const char little[] = "\xff\xfez\0o\0n\0e\0=\0x\0\r\0\n\0";
-    static const char big[] = "\xfe\xff\0z\0o\0n\0e\0=\0y";
-    for (size_t mark = 0; mark <= 2; mark += 2) {
-        cr_assert_eq(load(little + mark, sizeof(little) - 1 - mark), HENGE_OK, "%s", reason);
-        cr_expect_str_eq(config.zone, "x");
-        cr_assert_eq(load(big + mark, sizeof(big) - 1 - mark), HENGE_OK, "%s", reason);
-        cr_expect_str_eq(config.zone, "y");
-    }
+Test(config_files, utf16_with_a_mark_is_read) {
+    static const char little[] = "\xff\xfez\0o\0n\0e\0=\0\xe9\0\r\0\n\0";
+    static const char big[] = "\xfe\xff\0z\0o\0n\0e\0=\xd8\x3d\xde\0";
+    cr_assert_eq(load(little, sizeof(little) - 1), HENGE_OK, "%s", reason);
+    cr_expect_str_eq(config.zone, "\xc3\xa9");
+    cr_assert_eq(load(big, sizeof(big) - 1), HENGE_OK, "%s", reason);
+    cr_expect_str_eq(config.zone, "\xf0\x9f\x98\x80");
 }
 
 Test(config_files, a_file_in_another_format_is_refused_with_the_cause) {
@@ -81,10 +78,12 @@ Test(config_files, a_file_in_another_format_is_refused_with_the_cause) {
         size_t size;
         const char *reason;
     } cases[] = {
-        {"\xff\xfez\0=\0\xe9\0\n\0", 10, "is UTF-16: save it as UTF-8"},
-        {"\xfe\xff\0z\0=\x04z", 8, "is UTF-16: save it as UTF-8"},
-        {"z\0=\0a", 5, "is UTF-16: save it as UTF-8"},
-        {"zone=a\0b", 8, "is not a text file"},
+        {"\xff\xfez\0=\0\xe9", 7, "is UTF-16, but is damaged"},
+        {"z\0=\0a\0", 6, "has a NUL byte"},
+        {"# ours\rzone=a\r", 14, "has lines that end in CR alone"},
+        {"\nzone=z\xfcrich", 12, "line 2: it is not UTF-8"},
+        {"zone\xc2\xa0= a", 9, "line 1: the key or value has a curly quote or a no-break space"},
+        {"zone=\xe2\x80\x9cx\xe2\x80\x9d", 12, "line 1: the key or value has a curly quote"},
         {"{\n\"zone\": \"a\"\n}\n", 16, "line 1: expected key = value, one per line, not JSON"},
         {"[node]\nzone=a\n", 14, "line 1: [sections] are not supported; remove this line"},
         {"join:\n  - a:1\n", 14, "line 2: expected key = value, not a YAML list item"},

@@ -123,7 +123,7 @@ Test(config_file, a_file_that_cannot_be_read_is_reported) {
 
 Test(config_file, a_file_that_is_binary_or_too_large_is_refused) {
     cr_assert_eq(load_bytes("name = a\0b\n", 11), HENGE_INVALID);
-    cr_assert_not_null(strstr(reason, "not a text file"));
+    cr_assert_not_null(strstr(reason, "has a NUL byte"));
     cr_assert_str_eq(config.name, "");
     cr_assert_eq(henge_config_load(&config, "/dev/zero", reason, sizeof(reason)), HENGE_INVALID);
     cr_assert_not_null(strstr(reason, "larger than"));

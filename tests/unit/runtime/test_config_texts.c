@@ -144,16 +144,24 @@ Test(config, a_reason_shows_no_control_characters_of_the_value) {
     config_expect_bad("advertise", "\x1b[31mhost:7946");
 }
 
+Test(config, pasted_punctuation_never_silently_becomes_part_of_a_value) {
+    config_expect_bad("zone", "\xe2\x80\x9cwest\xe2\x80\x9d");
+    config_expect_bad("zone", "\xc2\xa0west");
+    config_expect_bad("zone", "west\xc2\xa0");
+    config_expect_bad("meta", "rack=r1, note=\xe2\x80\x98x\xe2\x80\x99");
+    config_expect_good("zone", "'west\xc2\xa0'", "\"west\xc2\xa0\"");
+    config_expect_good("zone", "it\xe2\x80\x99s", "it\xe2\x80\x99s");
+}
+
+Test(config, the_directory_of_a_seed_source_may_contain_blanks) {
+    config_expect_good("join", "file:/srv/my own cluster/seeds h1 exec:/a b/c",
+                       "file:/srv/my own cluster/seeds,h1:7946,exec:/a b/c");
+    config_expect_good("join", "file:/seeds h1", "file:/seeds,h1:7946");
+    config_expect_bad("join", "exec:/bin/cat /seeds");
+}
+
 Test(config, quotes_and_blanks_around_a_value_are_not_part_of_it) {
-    const char *east[] = {"\"east\"",
-                          "'east'",
-                          " east ",
-                          "\xe2\x80\x9c"
-                          "east"
-                          "\xe2\x80\x9d",
-                          ("\xc2\xa0"
-                           "east\xc2\xa0"),
-                          "east\r\n"};
+    const char *east[] = {"\"east\"", "'east'", " east ", "east\r\n"};
     for (size_t i = 0; i < sizeof(east) / sizeof(east[0]); i++) {
         config_expect_good("zone", east[i], "east");
     }

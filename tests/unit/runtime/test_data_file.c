@@ -146,7 +146,7 @@ Test(token_file, is_read_as_written_and_damage_is_reported) {
     cr_assert_eq(token_file_read(directory, "n", &place), HENGE_OK);
     cr_assert(place.are_chosen && place.choices_bytes == sizeof(full.choices));
     cr_assert(memcmp(place.choices, full.choices, sizeof(full.choices)) == 0);
-    static const char *const damaged[] = {"", "0f", "0f1\n", "0x\n", "0f\n\n", "0F\n", "1000\n"};
+    static const char *const damaged[] = {"", "0f", "0f1\n", "0x\n", "0f\n\n", "0g\n", "1000\n"};
     for (size_t i = 0; i < sizeof(damaged) / sizeof(damaged[0]); i++) {
         file_put(path, damaged[i], strlen(damaged[i]));
         cr_assert_eq(token_file_read(directory, "n", &place), HENGE_CORRUPT, "%s", damaged[i]);

@@ -92,13 +92,10 @@ static size_t resolve_file_with(const char *text, struct henge_address found[ROO
 }
 
 Test(seed_source, a_file_is_read_as_editors_save_it) {
-    const char *files[] = {"\xef\xbb\xbf::1\r\n10.0.0.2\r\n",
-                           "[::1]\r10.0.0.2:7946\r",
-                           "\t[::1]:7946  # one\n\n; 10.0.0.9:7946\n10.0.0.2",
-                           "\"::1\", '10.0.0.2',\n",
-                           "[\"[::1]:7946\", \"10.0.0.2\"]\n",
-                           "---\n- ::1\n- 10.0.0.2\n",
-                           "::1\xc2\xa0\n\xef\xbb\xbf\xe2\x80\x9c[::1]\xe2\x80\x9d"};
+    const char *files[] = {
+        "\xef\xbb\xbf::1\r\n10.0.0.2\r\n", "\t[::1]:7946  # one\n\n; 10.0.0.9:7946\n10.0.0.2",
+        "\"::1\", '10.0.0.2',\n",          "[\"[::1]:7946\", \"10.0.0.2\"]\n",
+        "---\n- ::1\n- 10.0.0.2\n",        "::1 # caf\xe9\n\xef\xbb\xbf[::1]"};
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         struct henge_address found[ROOM];
         cr_assert_eq(resolve_file_with(files[i], found), 2, "%zu: %s", i, query.problem);
@@ -111,6 +108,7 @@ Test(seed_source, a_file_is_read_as_editors_save_it) {
 Test(seed_source, a_bad_line_is_named_and_the_others_are_used) {
     const char *cases[][2] = {
         {"10.0.0.1\r\n\r\n10.0.0.2:99999\r\n", "line 3: \"10.0.0.2:99999\": the port must be"},
+        {"10.0.0.1\n127.1:7946\n", "line 2: \"127.1:7946\": not a valid IPv4 address"},
         {"10.0.0.1 ; old one\n", "line 1: \"old\": start a comment with '#'"},
         {"10.0.0.1\n10.0.0.2\xe2\x80\x8b\n", "line 2: \"10.0.0.2\\xe2\\x80\\x8b\""},
         {"10.0.0.1\n10.0.0\n10.0.1\n", "nor a host name (first of 2 problems)"},
@@ -122,6 +120,8 @@ Test(seed_source, a_bad_line_is_named_and_the_others_are_used) {
     }
     cr_expect_eq(resolve_file_with("\xff\xfe[", found), 0);
     expect_problem("is UTF-16");
+    cr_expect_eq(resolve_file_with("10.0.0.1\r10.0.0.2\r", found), 0);
+    expect_problem("end in CR alone");
     cr_expect_eq(resolve_file_with("# none\n", found), 0);
     expect_problem("is empty");
 }

@@ -61,16 +61,16 @@ Test(json, members_have_the_documented_keys) {
                 "\"self\": \"n1\", \"features\": [], \"ring_pending\": false}\n");
 }
 
-Test(json, text_that_is_not_utf8_is_read_as_latin1) {
+Test(json, text_that_is_not_utf8_is_escaped) {
     member_add("n1", 0, "M\xfcnchen");
     fake.members[0].metadata_count = 1;
     fake.metadata_key = "\xfe";
     fake.metadata_value = "J\xf6rg & J\xc3\xb6rg";
     json_t *document = json_members(no_view, NULL);
     json_t *member = json_array_get(json_object_get(document, "members"), 0);
-    cr_expect_str_eq(json_text(member, "zone", ""), "M\xc3\xbcnchen");
-    cr_expect_str_eq(json_text(json_object_get(member, "metadata"), "\xc3\xbe", ""),
-                     "J\xc3\xb6rg & J\xc3\xb6rg");
+    cr_expect_str_eq(json_text(member, "zone", ""), "M\\xfcnchen");
+    cr_expect_str_eq(json_text(json_object_get(member, "metadata"), "\\xfe", ""),
+                     "J\\xf6rg & J\xc3\xb6rg");
     json_decref(document);
 }
 

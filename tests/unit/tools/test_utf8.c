@@ -11,14 +11,14 @@ static void expect(char *(*change)(const char *text), const char *from, const ch
     free(changed);
 }
 
-Test(utf8, invalid_bytes_are_read_as_latin1) {
-    expect(utf8_repair, "J\xf6rg", "J\xc3\xb6rg");
-    expect(utf8_repair, "J\xc3\xb6rg", "J\xc3\xb6rg");
-    expect(utf8_repair, "cut \xe2\x82", "cut \xc3\xa2\xc2\x82");
-    expect(utf8_repair, "\xc0\x80", "\xc3\x80\xc2\x80");             /* overlong */
-    expect(utf8_repair, "\xed\xa0\x80", "\xc3\xad\xc2\xa0\xc2\x80"); /* a surrogate */
-    expect(utf8_repair, "\xf0\x9f\x98\x80", "\xf0\x9f\x98\x80");
-    expect(utf8_repair, "", "");
+Test(utf8, invalid_bytes_are_escaped) {
+    expect(utf8_escape_invalid, "J\xf6rg", "J\\xf6rg");
+    expect(utf8_escape_invalid, "J\xc3\xb6rg\n", "J\xc3\xb6rg\n");
+    expect(utf8_escape_invalid, "cut \xe2\x82", "cut \\xe2\\x82");
+    expect(utf8_escape_invalid, "\xc0\x80", "\\xc0\\x80");          /* overlong */
+    expect(utf8_escape_invalid, "\xed\xa0\x80", "\\xed\\xa0\\x80"); /* a surrogate */
+    expect(utf8_escape_invalid, "\xf0\x9f\x98\x80", "\xf0\x9f\x98\x80");
+    expect(utf8_escape_invalid, "", "");
 }
 
 Test(utf8, control_characters_are_escaped) {
