@@ -17,7 +17,7 @@ endfunction()
 
 henge_tool_parts(tools_common
     common/atomic_file.c common/clock.c common/health.c common/json_tools.c common/reason.c
-    common/legacy_conditions.c common/quantities.c common/sibling.c common/topology_words.c
+    common/quantities.c common/sibling.c common/topology_words.c
     common/utf8.c control/path.c control/protocol.c ../base/parent_only.c)
 henge_tool_parts(control_client control/client.c)
 henge_tool_parts(ring_plan json/ring_load.c json/ring_plan.c)

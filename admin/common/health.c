@@ -1,7 +1,6 @@
 /* health.c - see health.h. */
 #include "admin/common/health.h"
 #include "admin/common/json_tools.h"
-#include "admin/common/legacy_conditions.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -60,23 +59,21 @@ static void member_count(json_t *document, json_t *zones, const json_t *member) 
     count_add(zone_of(zones, json_text(member, "zone", "")), key);
 }
 
-/* A daemon that sends a list of former members has the dead and the left in it, for longer than in
- * the list of members. */
 static bool is_present(const json_t *member) {
     const char *status = json_text(member, "status", "");
     return strcmp(status, "ALIVE") == 0 || strcmp(status, "SUSPECT") == 0;
 }
 
+/* The list of former members keeps the dead and the left for longer than that of members does. */
 static void members_count(json_t *document, json_t *zones, const json_t *reply) {
-    const json_t *former = json_object_get(reply, "former");
     size_t index;
     const json_t *member;
     json_array_foreach(json_object_get(reply, "members"), index, member) {
-        if (former == NULL || is_present(member)) {
+        if (is_present(member)) {
             member_count(document, zones, member);
         }
     }
-    json_array_foreach(former, index, member) {
+    json_array_foreach(json_object_get(reply, "former"), index, member) {
         member_count(document, zones, member);
     }
 }
@@ -165,9 +162,16 @@ static json_t *zones_list(json_t *zones) {
 
 /* ---- conditions ---- */
 
-json_t *health_conditions(const json_t *info, const json_t *members) {
+json_t *health_conditions(const json_t *info) {
     json_t *reported = json_object_get(info, "conditions");
-    return json_is_array(reported) ? json_copy(reported) : legacy_conditions(info, members);
+    if (json_is_array(reported)) {
+        return json_copy(reported);
+    }
+    /* Silence must not pass for health. */
+    return json_pack("[{ss ss ss ss sb sb}]", "name", "health_unknown", "severity", "critical",
+                     "cause", "the daemon reports no conditions; it may be too old", "remedy",
+                     "upgrade it, or use the henge command of its release", "blocks_readiness",
+                     true, "blocks_stability", true);
 }
 
 enum health_level health_condition_level(const json_t *condition) {
@@ -232,15 +236,10 @@ static json_t *features_waiting(const json_t *info, const json_t *members) {
     return waiting;
 }
 
-/* An older daemon reports no versions. */
 static void versions_put(json_t *document, const json_t *info, const json_t *reply) {
     const json_t *members = json_object_get(reply, "members");
-    json_t *features = json_object_get(reply, "features");
     size_t index;
     const json_t *member;
-    if (features == NULL) {
-        return;
-    }
     json_t *versions = json_object();
     json_array_foreach(members, index, member) {
         const char *version = json_text(member, "henge_version", "");
@@ -249,7 +248,7 @@ static void versions_put(json_t *document, const json_t *info, const json_t *rep
         }
     }
     json_put(document, "versions", versions);
-    json_put(document, "features", json_incref(features));
+    json_put(document, "features", json_incref(json_object_get(reply, "features")));
     json_put(document, "features_waiting", features_waiting(info, members));
 }
 
@@ -287,12 +286,10 @@ json_t *health_document(const json_t *info, const json_t *members, const json_t 
     json_t *document = json_object();
     json_t *counts = counts_create();
     json_t *by_name = json_object();
-    json_t *conditions = health_conditions(info, members);
+    json_t *conditions = health_conditions(info);
     json_t *findings = findings_of(conditions);
     members_count(counts, by_name, members);
-    /* An older daemon does not list all of its down members. */
-    json_put(counts, "dead",
-             json_integer(json_number(info, "members_down", json_number(counts, "dead", 0))));
+    json_put(counts, "dead", json_integer(json_number(info, "members_down", 0)));
     json_t *summary = ring != NULL ? ring_summary(ring, by_name) : NULL;
     json_t *zones = zones_list(by_name);
     json_decref(by_name);

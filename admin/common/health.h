@@ -1,8 +1,7 @@
 /* health.h - renders a daemon's replies as one status document.
  *
  * Health is judged by the library (henge/conditions.h); this module only summarizes the members and
- * the ring next to the conditions that the daemon reports. It also works with daemons that predate
- * conditions. Any thread. */
+ * the ring next to the conditions that the daemon reports. Any thread. */
 #ifndef ADMIN_COMMON_HEALTH_H
 #define ADMIN_COMMON_HEALTH_H
 
@@ -32,16 +31,15 @@ const char *health_level_text(enum health_level level); /* "OK", "WARNING", ... 
  *      "findings":[{"level","text","remedy","condition"}]}
  *
  * "load_max" is the ratio of the "fullest" member's share to its fair share by weight; "ring" also
- * has the replica_* fields of the reply to `ring`, if any. "findings" are the conditions in their
- * released form, the worst first. "dead" members have neither returned nor been evicted. All live
- * members support "features"; the three keys of that line are missing for an older daemon. */
+ * has the replica_* fields of the reply to `ring`, if any. "findings" are the conditions in a
+ * shorter form, the worst first. "dead" members have neither returned nor been evicted. All live
+ * members support "features". */
 json_t *health_document(const json_t *info, const json_t *members, const json_t *ring);
 
 enum health_level health_level_of(const json_t *document);
 
-/* Returns a new array of the daemon's conditions, the worst first. `members` matters only for a
- * daemon that predates conditions, and may be NULL. */
-json_t *health_conditions(const json_t *info, const json_t *members);
+/* Returns a new array of the daemon's conditions, the worst first. */
+json_t *health_conditions(const json_t *info);
 enum health_level health_condition_level(const json_t *condition);
 
 /* Adds a critical finding if fewer members are alive. */

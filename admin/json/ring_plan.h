@@ -28,7 +28,7 @@ struct ring_plan {
  *      "name","zone","weight_before","weight_after","share_before","share_after",
  *      "replicas_before","replicas_after"}]}
  *
- *     supports_placements  true; an older daemon lacks it, and ignores "placements"
+ *     supports_placements  true; the CLI of 0.7.0 requires it with "placements"
  *     moved          part of the hash space that gets another first owner
  *     lists_moved    part of the hash space whose list of owners changes
  *     copies         data to copy, in units of one copy of all data

@@ -66,7 +66,7 @@ static void finish(struct load_survey *survey) {
 /* ---- asking ---- */
 
 static const char *failure_text(enum henge_status status) {
-    return status == HENGE_REFUSED ? "it has no operator interface, or is an older release"
+    return status == HENGE_REFUSED                             ? "it has no operator interface"
            : status == HENGE_GONE || status == HENGE_NOT_FOUND ? "it is not reachable"
            : status == HENGE_TIMEOUT                           ? "it did not answer in time"
                                                                : henge_status_text(status);
@@ -75,10 +75,7 @@ static const char *failure_text(enum henge_status status) {
 /* Takes over the report, which may be NULL or an error. */
 static void report_take(struct load_survey *survey, json_t *member, json_t *report) {
     if (json_number(report, "window_ms", 0) <= 0) {
-        const bool is_older = strcmp(json_text(report, "status", ""), "invalid") == 0;
-        json_put_text(member, "reason",
-                      is_older ? "it is an older release"
-                               : json_text(report, "error", "its answer is malformed"));
+        json_put_text(member, "reason", json_text(report, "error", "its answer is malformed"));
         json_decref(report);
         return;
     }

@@ -34,7 +34,7 @@ static json_t *failed(const char *name, enum henge_status status, bool in_doubt)
         return control_error(
             text,
             "%s does not accept remote commands: its application has not enabled the operator "
-            "interface (set HENGE_CONTROL or HENGE_REMOTE there), or is an older release",
+            "interface (set HENGE_CONTROL or HENGE_REMOTE there)",
             name);
     case HENGE_GONE:
         return control_error(text,

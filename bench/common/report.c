@@ -14,7 +14,7 @@
 
 enum { MACHINE_BYTES = 160, NUMBERS_MAX = 8, FIRST_NUMBER = 256, DIGITS = 4, EXACT_DIGITS = 15 };
 
-enum { COMMON_OPTIONS = 4, WAITING_PERCENT = 25, WAITING_MS_MIN = 100 };
+enum { COMMON_OPTIONS = 3, WAITING_PERCENT = 25, WAITING_MS_MIN = 100 };
 
 static int pinned_cpu = -1;
 static bool shows_all;
@@ -38,16 +38,10 @@ int report_options(int argc, char **argv, const char *bench, const char *help,
                    const struct report_number *numbers, bool *json_out) {
     struct option words[COMMON_OPTIONS + NUMBERS_MAX + 1] = {{"json", no_argument, NULL, 'j'},
                                                              {"help", no_argument, NULL, 'h'},
-                                                             {"all", no_argument, NULL, 'a'},
-                                                             {"a", no_argument, NULL, 'a'}};
+                                                             {"all", no_argument, NULL, 'a'}};
     for (int i = 0; numbers != NULL && i < NUMBERS_MAX && numbers[i].name != NULL; i++) {
         words[COMMON_OPTIONS + i] =
             (struct option){numbers[i].name, required_argument, NULL, FIRST_NUMBER + i};
-        /* Before --all existed, --a was a valid abbreviation of such an option. */
-        if (numbers[i].name[0] == 'a') {
-            words[COMMON_OPTIONS - 1] =
-                (struct option){"a", required_argument, NULL, FIRST_NUMBER + i};
-        }
     }
     begin_ns = clock_monotonic_ns();
     *json_out = false;

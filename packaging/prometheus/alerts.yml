@@ -3,7 +3,7 @@
 # `henge status` on the affected node gives the cause and the remedy.
 #
 # Every condition that `henge check` reports raises an alert: either a dedicated one, or one of the
-# last two rules. The alternatives to henge_condition cover nodes that predate that metric.
+# last two rules.
 groups:
   - name: henge
     rules:
@@ -16,7 +16,7 @@ groups:
       - alert: HengeMemberDead
         expr: >-
           max by (job) (henge_members_dead
-          unless ignoring (name, severity) henge_condition{name="members_down"} == 0) > 0
+          and ignoring (name, severity) henge_condition{name="members_down"} == 1) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -147,24 +147,18 @@ groups:
           summary: "Membership changes take a median of {{ $value | humanizeDuration }} to propagate"
 
       - alert: HengeNodeSlow
-        expr: >-
-          (henge_health and ignoring (name, severity) henge_condition{name="node_slow"} == 1)
-          or (henge_health >= 4 unless ignoring (name, severity) henge_condition{name="node_slow"} == 0)
+        expr: max without (name, severity) (henge_condition{name="node_slow"}) == 1
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.node }} is overloaded, keeps pausing or is losing packets"}
 
       - alert: HengeTableFull
-        expr: >-
-          max without (name, severity) (henge_condition{name="member_table_full"}) == 1
-          or increase(henge_members_refused_total[10m]) > 0
+        expr: max without (name, severity) (henge_condition{name="member_table_full"}) == 1
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.node }} is rejecting members: raise members_max on every node"}
 
       - alert: HengeRingTooLarge
-        expr: >-
-          max without (name, severity) (henge_condition{name="ring_too_large"}) == 1
-          or increase(henge_rings_refused_total[10m]) > 0
+        expr: max without (name, severity) (henge_condition{name="ring_too_large"}) == 1
         labels: {severity: critical}
         annotations: {summary: "The ring of {{ $labels.node }} is stale because the new one is too large"}
 

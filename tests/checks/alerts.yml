@@ -71,22 +71,19 @@ tests:
           - exp_labels: {node: b, file: ca_file, severity: warning}
             exp_annotations: {summary: topology.ca_file of b has expired, description: *remedy}
 
-  # a keeps pausing, which leaves its score low. b reports no condition; c is too old for any.
+  # a keeps pausing, which leaves its score low. b reports no condition.
   - interval: 5m
     input_series:
       - {series: 'henge_health{node="a"}', values: 0+0x4}
       - {series: 'henge_condition{node="a",name="node_slow",severity="warning"}', values: 1+0x4}
       - {series: 'henge_health{node="b"}', values: 5+0x4}
       - {series: 'henge_condition{node="b",name="node_slow",severity="warning"}', values: 0+0x4}
-      - {series: 'henge_health{node="c"}', values: 5+0x4}
     alert_rule_test:
       - alertname: HengeNodeSlow
         eval_time: 15m
         exp_alerts:
           - exp_labels: {node: a, severity: warning}
             exp_annotations: {summary: "a is overloaded, keeps pausing or is losing packets"}
-          - exp_labels: {node: c, severity: warning}
-            exp_annotations: {summary: "c is overloaded, keeps pausing or is losing packets"}
 
   # One alert covers both ends of a broken link.
   - interval: 5m

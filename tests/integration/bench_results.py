@@ -246,9 +246,6 @@ class Quick(Case):
         save_runs("new.json", [3], parameters={"nodes": "5", "idle": "1"}, settings={})
         self.assertNotIn("differ in idle", self.bench("--compare old.json new.json"))
 
-    def test_released_abbreviations_still_work(self) -> None:
-        self.assertIn("usage:", self.bench("--b 0 --d 1 --re 1 --se gossip.fanout=3 --h"))
-
     def test_only_complete_results_discard_a_previous_file(self) -> None:
         Path("r.json").write_text("previous")
         self.bench(f"{SIMULATED} --nodes 6 --repeat 2 --output r.json")

@@ -1,5 +1,5 @@
 """A stand-in for henge-http that serves the page's own files, and a made-up storage cluster of
-1,000 members. Three of them stand out, one is down, and ten are of an older release."""
+1,000 members. Three of them stand out, one is down, and ten do not report."""
 import http.server
 import json
 import math
@@ -22,7 +22,7 @@ def rates(per_s, p99_us):
 def member_load(name, vary):
     member = {"name": name, "zone": zone_of(name), "flags": [], "notes": [], "slow_at": []}
     if name == DOWN or name.endswith("50"):
-        return member | {"has_data": False, "reason": "it is an older release"}
+        return member | {"has_data": False, "reason": "it has no operator interface"}
     member |= {"has_data": True, "operations_per_s": vary(20000), "sync_us": vary(900),
                "reads": rates(16000, vary(950)), "writes": rates(4000, vary(4800)),
                "keys": vary(1200000000), "key_count": "estimated", "capacity_bytes": 2000 * GIB,

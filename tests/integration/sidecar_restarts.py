@@ -169,11 +169,6 @@ class Waiting(DaemonTest):
         self.henge("serving", "wait", "--serving")
         self.assertEqual(probe("loading"), 200)
 
-    def test_the_abbreviation_of_settled_still_works(self):
-        self.start("alone")
-        waited = henge("-s", self.path("alone.sock"), "wait", "--se", "--timeout", "1")
-        self.assertIn("no managed topology", waited.stderr)
-
 
 if __name__ == "__main__":
     # A shell starts background jobs with SIGINT ignored, and henged would inherit that.

@@ -378,8 +378,6 @@ static bool arguments_tidy(int argc, char **argv) {
     for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
         if (strncmp(argv[i], "--", 2) == 0) {
             name_tidy(argv[i] + 2);
-            /* --help-all would make this abbreviation ambiguous. */
-            argv[i] = strcmp(argv[i], "--hel") == 0 ? help : argv[i];
             wants_help |= strcmp(argv[i], help) == 0;
             i += takes_next(argv[i] + 2);
         } else {
@@ -389,61 +387,11 @@ static bool arguments_tidy(int argc, char **argv) {
     return wants_help;
 }
 
-/* The prefixes of the flags that came after a release with a similar one, oldest first. */
-static const char *const later_flags[] = {
-    "suspicion-tolerance-ms", "exit-code-on-conflict", "http-keys", "topology-", "ring-policy",
-    "ring-placement-version"};
-enum { LATER_FLAGS = sizeof(later_flags) / sizeof(later_flags[0]) };
-
-static bool is_as_new_as(const char *flag, size_t later) {
-    while (later < LATER_FLAGS &&
-           strncmp(flag, later_flags[later], strlen(later_flags[later])) != 0) {
-        later++;
-    }
-    return later < LATER_FLAGS;
-}
-
-/* Searches those of the first `count` options that are older than later_flags[later]. NULL if none
- * or several match. */
-static const struct argp_option *only_older_match(const char *prefix, size_t later, size_t count) {
-    const struct argp_option *match = NULL;
-    for (const struct argp_option *at = table->options; at < table->options + count; at++) {
-        if (strncmp(at->name, prefix, strlen(prefix)) == 0 && !is_as_new_as(at->name, later)) {
-            if (match != NULL) {
-                return NULL;
-            }
-            match = at;
-        }
-    }
-    return match;
-}
-
-/* A new flag must not make an abbreviation of a released one ambiguous. Each prefix that it shares
- * with exactly one older flag becomes a hidden alias of that flag. */
-static void abbreviations_preserve(size_t later) {
-    const char *new_flag = later_flags[later];
-    const size_t count = table->options_count;
-    for (int bytes = 1; new_flag[bytes] != '\0' && table->options_count < FLAGS_MAX; bytes++) {
-        char *prefix = table->names[table->options_count];
-        snprintf(prefix, FLAG_NAME_BYTES, "%.*s", bytes, new_flag);
-        const struct argp_option *older = only_older_match(prefix, later, count);
-        if (older != NULL) {
-            struct argp_option *alias = &table->options[table->options_count++];
-            *alias = *older;
-            alias->name = prefix;
-            alias->flags |= OPTION_HIDDEN;
-        }
-    }
-}
-
 void daemon_flags_parse(const struct program *program, int argc, char **argv,
                         struct daemon_flags *flags_out) {
     static char version[FLAG_NAME_BYTES];
     table_make(program);
     const bool is_short = arguments_tidy(argc, argv);
-    for (size_t later = 0; later < LATER_FLAGS; later++) {
-        abbreviations_preserve(later);
-    }
     help_arrange(is_short);
     const struct argp argp = {.options = table->options,
                               .parser = option_parse,

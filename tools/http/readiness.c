@@ -82,7 +82,7 @@ enum readiness readiness_of(const json_t *info, const char *include, const char 
               out);
         return READINESS_BAD_QUERY;
     }
-    json_t *conditions = health_conditions(info, NULL);
+    json_t *conditions = health_conditions(info);
     bool is_ready = true;
     size_t index;
     const json_t *condition;

@@ -543,30 +543,17 @@ static bool complete(void) {
     return check_network() && clock_mode_check(has_phases);
 }
 
-/* These prefixes were unique in earlier releases, so getopt_long accepted them. */
-static const struct {
-    const char *prefix, *name;
-} abbreviations[] = {
-    {"b", "busy"}, {"d", "duration"}, {"h", "help"}, {"re", "restart-s"}, {"se", "set"}};
-enum { ABBREVIATIONS = sizeof(abbreviations) / sizeof(abbreviations[0]) };
-
-static void table_fill(struct option table[WORDS + ABBREVIATIONS]) {
+static void table_fill(struct option table[WORDS]) {
     for (int i = 0; i < WORDS; i++) {
         const bool is_alone = words[i].kind == ON || words[i].kind == OFF ||
                               words[i].kind == ALL_METRICS || words[i].kind == HELP;
         table[i] = (struct option){words[i].name, is_alone ? no_argument : required_argument, NULL,
                                    FIRST_WORD + i};
-        for (int j = 0; j < ABBREVIATIONS; j++) {
-            if (strcmp(abbreviations[j].name, words[i].name) == 0) {
-                table[WORDS + j] = table[i];
-                table[WORDS + j].name = abbreviations[j].prefix;
-            }
-        }
     }
 }
 
 int options_parse(int count, char **arguments) {
-    struct option table[WORDS + ABBREVIATIONS + 1] = {{0}};
+    struct option table[WORDS + 1] = {{0}};
     int code;
     table_fill(table);
     if (!set_defaults()) {

@@ -135,14 +135,6 @@ Test(cluster_files, a_cluster_of_version_0_1_0_is_found) {
     cr_expect_eq(cluster->count, 1);
     cr_expect_eq(cluster->daemons[0].pid, 4711);
     cr_expect_eq(cluster->daemons[0].start_ticks, 163885);
-    /* Once saved, 0.1.0 must refuse the cluster: it would take running daemons for stopped. */
-    cr_assert(cluster_save(cluster, &reason), "%s", reason.text);
-    char path[CLUSTER_FILE_BYTES];
-    snprintf(path, sizeof(path), "%s/cluster.json", dir);
-    json_t *state = json_load_file(path, 0, NULL);
-    cr_expect_null(json_object_get(state, "daemons"));
-    cr_expect_eq(json_array_size(json_object_get(state, "members")), 1);
-    json_decref(state);
     cluster_remove(cluster);
 }
 

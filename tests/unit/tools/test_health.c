@@ -10,15 +10,18 @@
 
 enum { LINES = 24, COLUMNS = 80 };
 
-static json_t *info_of(int agreement_permille, const char *hint) {
-    json_t *info =
-        json_pack("{ss ss ss ss ss si si sf}", "name", "n1", "address", "127.0.0.1:1", "status",
-                  "ALIVE", "ring_state", "active", "henge_version", "0.1.0", "agreement_permille",
-                  agreement_permille, "members_alive", 3, "agreement", agreement_permille / 1000.0);
-    json_put_bool(info, "has_majority", hint == NULL);
-    json_put_u64(info, "absences", 1);
-    if (hint != NULL) {
-        json_put_text(info, "hint", hint);
+/* `severity` is that of its only condition, or NULL if it has none. */
+static json_t *info_of(int agreement_permille, const char *severity) {
+    json_t *info = json_pack(
+        "{ss ss ss ss ss si sf sb si s[]}", "name", "n1", "address", "127.0.0.1:1", "status",
+        "ALIVE", "ring_state", "active", "henge_version", "0.8.0", "members_alive", 3, "agreement",
+        agreement_permille / 1000.0, "has_majority", true, "absences", 1, "conditions");
+    if (severity != NULL) {
+        json_put(info, "conditions",
+                 json_pack("[{ss ss ss ss}]", "name", "some_name", "severity", severity, "cause",
+                           "n1 has a problem with a cause that is too long to fit on one line of "
+                           "a small terminal",
+                           "remedy", "run 'henge explain n1'"));
     }
     return info;
 }
@@ -46,6 +49,7 @@ static json_t *document_of(json_t *info, int zones, int alive, int suspect, int 
     for (int i = 0; i < dead; i++) {
         member_add(former, number++, zones, "DEAD");
     }
+    json_put_u64(info, "members_down", (uint64_t)dead);
     json_t *members = json_pack("{sO so}", "members", present, "former", former);
     json_t *ring = json_pack("{so si ss}", "members", present, "ring_version", 4,
                              "ring_fingerprint", "0123456789abcdef");
@@ -75,43 +79,20 @@ static void expect_check(json_t *document, enum health_level level, const char *
     json_decref(document);
 }
 
-Test(health, levels_follow_what_is_wrong) {
+Test(health, the_level_follows_the_conditions_alone) {
     expect_check(document_of(info_of(1000, NULL), 3, 3, 0, 0), HEALTH_OK,
                  "HENGE OK - all 3 members are alive and agree | alive=3 suspect=0 dead=0 "
                  "agreement=100%\n");
-    expect_check(document_of(info_of(1000, NULL), 3, 5, 1, 0), HEALTH_WARNING,
-                 "1 member is suspected: n6");
-    expect_check(document_of(info_of(1000, NULL), 3, 5, 0, 1), HEALTH_WARNING, "n6 is dead");
-    expect_check(document_of(info_of(1000, NULL), 2, 5, 0, 6), HEALTH_WARNING,
-                 "6 members are dead: n6, n7, n8 and 3 more");
-    expect_check(document_of(info_of(660, NULL), 3, 3, 0, 0), HEALTH_WARNING, "only 66% of");
-    expect_check(document_of(info_of(1000, "n1 is cut off"), 3, 3, 0, 0), HEALTH_CRITICAL,
-                 "HENGE CRITICAL - n1 is cut off [no_majority] |");
+    expect_check(document_of(info_of(0, NULL), 3, 3, 1, 1), HEALTH_OK, "suspect=1 dead=1");
+    expect_check(document_of(info_of(1000, "warning"), 3, 3, 0, 0), HEALTH_WARNING,
+                 "small terminal [some_name] |");
+    expect_check(document_of(info_of(1000, "critical"), 3, 3, 0, 0), HEALTH_CRITICAL,
+                 "HENGE CRITICAL - n1 has a problem");
 }
 
-Test(health, a_current_daemon_is_judged_by_its_conditions_alone) {
-    json_t *info = info_of(0, NULL);
-    json_put(info, "conditions", json_array());
-    json_put_u64(info, "members_down", 0);
-    expect_check(document_of(info, 3, 3, 1, 1), HEALTH_OK, "suspect=1 dead=0");
-
-    info = info_of(1000, NULL);
-    json_put(info, "conditions",
-             json_pack("[{ss ss ss ss}]", "name", "from_the_future", "severity", "warning", "cause",
-                       "why", "remedy", "how"));
-    expect_check(document_of(info, 3, 3, 0, 0), HEALTH_WARNING,
-                 "WARNING - why [from_the_future] |");
-}
-
-Test(health, the_advice_of_a_released_daemon_to_evict_the_majority_is_dropped) {
-    json_t *document = document_of(
-        info_of(1000, "2 of 3 members are dead to n1; 'henge evict' members that will not return"),
-        1, 1, 0, 2);
-    char *text = shown(show_status, document);
-    cr_expect_not_null(strstr(text, "[no_majority]"), "%s", text);
-    cr_expect_null(strstr(text, "evict"), "%s", text);
-    free(text);
-    json_decref(document);
+Test(health, a_daemon_that_reports_no_conditions_is_not_healthy) {
+    expect_check(document_of(json_pack("{ss}", "name", "n1"), 3, 3, 0, 0), HEALTH_CRITICAL,
+                 "it may be too old [health_unknown]");
 }
 
 Test(health, status_shows_the_replica_load) {
@@ -128,21 +109,8 @@ Test(health, status_shows_the_replica_load) {
     json_decref(info);
 }
 
-Test(health, members_may_disagree_for_a_minute_after_a_change) {
-    json_t *info = info_of(0, NULL);
-    json_put_u64(info, "unchanged_ms", 59000);
-    expect_check(document_of(info, 3, 3, 0, 0), HEALTH_OK, "all 3 members are alive |");
-}
-
-Test(health, a_zone_without_live_members_is_critical) {
-    json_t *members = json_pack("{s[{ss ss ss}] s[{ss ss ss}{ss ss ss}]}", "members", "name", "n1",
-                                "zone", "a", "status", "ALIVE", "former", "name", "n2", "zone", "b",
-                                "status", "DEAD", "name", "n3", "zone", "b", "status", "DEAD");
-    json_t *info = info_of(1000, NULL);
-    expect_check(health_document(info, members, NULL), HEALTH_CRITICAL,
-                 "all 2 members of zone b are dead");
-    json_decref(info);
-    json_decref(members);
+Test(health, a_check_claims_no_agreement_while_views_differ) {
+    expect_check(document_of(info_of(0, NULL), 3, 3, 0, 0), HEALTH_OK, "all 3 members are alive |");
 }
 
 /* Three live members of which n1 is up to date and well, and one that has left. */
@@ -164,14 +132,6 @@ static json_t *document_with(const char *n2, const char *n3) {
     return document;
 }
 
-Test(health, ill_and_slow_members_are_named) {
-    const char *slow = "\"health_state\":\"slow\"";
-    expect_check(document_with(slow, "\"health_state\":\"slow\",\"is_reduced\":true"),
-                 HEALTH_WARNING, "2 members are degraded: n2, n3 [members_degraded] |");
-    expect_check(document_with("\"is_found_slow\":true", "\"is_found_slow\":false"), HEALTH_WARNING,
-                 "1 member is reachable, but slow for many peers: n2 [members_slow] |");
-}
-
 Test(health, mixed_versions_are_shown_and_are_no_warning) {
     json_t *document = document_with("\"henge_version\":\"\",\"features\":[]",
                                      "\"henge_version\":\"0.1.0\",\"features\":[\"a\"]");
@@ -187,7 +147,7 @@ Test(health, mixed_versions_are_shown_and_are_no_warning) {
 }
 
 Test(health, too_few_members_are_critical) {
-    json_t *document = document_of(info_of(1000, NULL), 3, 3, 0, 1);
+    json_t *document = document_of(info_of(1000, "warning"), 3, 3, 0, 1);
     health_require_alive(document, 3);
     cr_expect_eq(health_level_of(document), HEALTH_WARNING);
     health_require_alive(document, 4);
@@ -209,36 +169,25 @@ static void expect_fits(json_t *document) {
 Test(health, status_fits_a_small_terminal) {
     expect_fits(document_of(info_of(1000, NULL), 3, 3, 0, 0));
     expect_fits(document_of(info_of(500, NULL), 40, 900, 50, 50));
-    expect_fits(
-        document_of(info_of(500, "n1 is cut off from most of its cluster: its data may be out "
-                                 "of date; check the network of its host"),
-                    7, 300, 50, 600));
+    expect_fits(document_of(info_of(500, "critical"), 7, 300, 50, 600));
 }
 
 Test(health, status_names_remedies_and_the_fullest_owner) {
-    json_t *document = document_of(info_of(1000, NULL), 2, 4, 0, 1);
+    json_t *document = document_of(info_of(1000, "warning"), 2, 4, 0, 1);
     char *text = shown(show_status, document);
     json_decref(document);
     cr_expect_not_null(strstr(text, "members    4 alive, 1 dead; views in sync: 100%"), "%s", text);
     cr_expect_not_null(strstr(text, "4 owners; max load 1.00x (n1)"), "%s", text);
-    cr_expect_not_null(
-        strstr(text, "\nWARNING    n5 is dead [members_down]\n           restart it, or run 'henge "
-                     "evict n5' if it will not return\n"),
-        "%s", text);
+    cr_expect_not_null(strstr(text, "\nWARNING    n1 has a problem"), "%s", text);
+    cr_expect_not_null(strstr(text, "[some_name]\n           run 'henge explain n1'\n"), "%s",
+                       text);
     free(text);
 }
 
-Test(health, status_shows_the_majority_unless_the_daemon_is_older) {
+Test(health, status_shows_the_majority) {
     json_t *document = document_of(info_of(1000, NULL), 1, 3, 0, 0);
     char *text = shown(show_status, document);
     cr_expect_not_null(strstr(text, "\nmajority   yes; 1 absence since"), "%s", text);
-    free(text);
-    json_decref(document);
-
-    document = document_of(json_pack("{ss}", "name", "n1"), 1, 3, 0, 0);
-    text = shown(show_status, document);
-    cr_expect_null(strstr(text, "\nmajority"), "%s", text);
-    cr_expect_null(json_object_get(json_object_get(document, "self"), "has_majority"));
     free(text);
     json_decref(document);
 }

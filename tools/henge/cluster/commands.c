@@ -246,8 +246,7 @@ static int start_run(struct cluster *cluster, const struct cluster_options *opti
     }
     seeds_gather(cluster, join);
     cluster_signals_catch();
-    /* Saved again, so that early 0.1.0 builds reject a cluster they cannot read (directory.c). */
-    if (!cluster_save(cluster, &reason) || !cluster_spawn(cluster, daemon, join, &reason) ||
+    if (!cluster_spawn(cluster, daemon, join, &reason) ||
         !cluster_wait_ready(cluster, deadline_ms, &reason)) {
         if (cluster_is_running(daemon)) {
             (void)kill(daemon->pid, SIGKILL);

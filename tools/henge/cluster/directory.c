@@ -132,8 +132,6 @@ bool cluster_save(const struct cluster *cluster, struct reason *reason) {
     }
     json_put_text(state, "henged", cluster->henged);
     json_put(state, "flags", json_incref(cluster->flags));
-    /* The key must not be "daemons": an early 0.1.0 build would read it, find no process, and
-     * remove the files of a running cluster. Without that key it refuses. */
     json_put(state, "members", daemons);
     char *text = json_dumps(state, JSON_INDENT(2));
     errno = ENOMEM;

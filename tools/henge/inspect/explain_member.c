@@ -89,9 +89,6 @@ static void present_explain(const json_t *member, FILE *out) {
               "host's CPU and network, or run 'henge set-health slow' on it to shed load.\n",
               out);
     }
-    if (is_text(member, "henge_version", "") && json_object_get(member, "features") != NULL) {
-        fputs("It runs an older henge that reports neither its version nor its health.\n", out);
-    }
 }
 
 static void tags_explain(const json_t *member, FILE *out) {

@@ -256,29 +256,28 @@ int verb_load(int argc, char **argv) {
     static const struct argp argp = {
         .options = options,
         .parser = load_parse,
-        .doc =
-            "Shows the capacity, throughput, latency and hot keys of a storage cluster over the "
-            "last 10 to 15 seconds. It asks every member.\v"
-            "The operations are timed on the member that received them, so they include "
-            "forwarding. A member's row covers only what it executed as the primary, and SYNC "
-            "is the mean duration of its disk syncs. Percentiles are interpolated from the "
-            "histograms of /metrics, which end at 10 s. A higher one is \"Infinity\" in JSON. "
-            "Throughput and OPS/S count only the operations that succeeded, but the durations "
-            "include failures.\n\n"
-            "A member is slow if its reads, writes or syncs take three times as long as the "
-            "median member's on average, and at least 2 ms longer. It is hot if it executes "
-            "twice as many operations for its weight, and at least 100 more per second. It is "
-            "nearly_full or full while it reports that its disk is. Flagged members are listed "
-            "first. A member has no report if it is unreachable, runs an older release, lacks the "
-            "operator interface or has 'remote = none'.\n\n"
-            "A key count with ~ is from a sample, typically within 2%, or may lack the writes "
-            "of the last minute or two. It is unknown until it has been counted after a start "
-            "or a change of the ring. With an application's own key hash, or if nearly all "
-            "records are tombstones, every record is listed. That takes about 7 more minutes "
-            "for each million records of a shard, and the count lags accordingly.\n\n"
-            "A key is hot if it gets 2% of the operations of its shard, and at least 10 per "
-            "second. SHARE is its part of its primary's operations. Special bytes appear as "
-            "\\xNN, and a key that is longer than 96 bytes ends with \\... instead of the rest.",
+        .doc = "Shows the capacity, throughput, latency and hot keys of a storage cluster over the "
+               "last 10 to 15 seconds. It asks every member.\v"
+               "The operations are timed on the member that received them, so they include "
+               "forwarding. A member's row covers only what it executed as the primary, and SYNC "
+               "is the mean duration of its disk syncs. Percentiles are interpolated from the "
+               "histograms of /metrics, which end at 10 s. A higher one is \"Infinity\" in JSON. "
+               "Throughput and OPS/S count only the operations that succeeded, but the durations "
+               "include failures.\n\n"
+               "A member is slow if its reads, writes or syncs take three times as long as the "
+               "median member's on average, and at least 2 ms longer. It is hot if it executes "
+               "twice as many operations for its weight, and at least 100 more per second. It is "
+               "nearly_full or full while it reports that its disk is. Flagged members are listed "
+               "first. A member has no report if it is unreachable, lacks the "
+               "operator interface or has 'remote = none'.\n\n"
+               "A key count with ~ is from a sample, typically within 2%, or may lack the writes "
+               "of the last minute or two. It is unknown until it has been counted after a start "
+               "or a change of the ring. With an application's own key hash, or if nearly all "
+               "records are tombstones, every record is listed. That takes about 7 more minutes "
+               "for each million records of a shard, and the count lags accordingly.\n\n"
+               "A key is hot if it gets 2% of the operations of its shard, and at least 10 per "
+               "second. SHARE is its part of its primary's operations. Special bytes appear as "
+               "\\xNN, and a key that is longer than 96 bytes ends with \\... instead of the rest.",
         .children = common_options_child};
     bool shows_all = false;
     command_parse(&argp, argc, argv, &shows_all);

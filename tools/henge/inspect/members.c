@@ -76,13 +76,7 @@ static json_t *members_ask(const struct members_options *options) {
     if (options->where != NULL) {
         json_put_text(request, "where", options->where);
     }
-    json_t *reply = command_ask(request, COMMAND_ASK_MS);
-    if (reply != NULL && options->where != NULL && json_object_get(reply, "where") == NULL) {
-        command_fail("the running henged is too old to support --where; restart it to upgrade");
-        json_decref(reply);
-        return NULL;
-    }
-    return reply;
+    return command_ask(request, COMMAND_ASK_MS);
 }
 
 /* Asks until enough members are alive and the ring has them, or the time is up. Then shows them. */

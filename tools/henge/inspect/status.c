@@ -52,11 +52,7 @@ static void ring_print(const json_t *ring, FILE *out) {
             json_flag(ring, "is_pending") ? ", changing" : "");
 }
 
-/* An older daemon reports neither value. */
 static void majority_print(const json_t *self, FILE *out) {
-    if (!json_is_boolean(json_object_get(self, "has_majority"))) {
-        return;
-    }
     const int64_t absences = json_number(self, "absences", 0);
     label_print("majority", out);
     fprintf(out, "%s; %" PRId64 " absence%s since this node started\n",

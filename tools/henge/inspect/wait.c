@@ -234,7 +234,7 @@ struct calm {
 };
 
 static void blocker_find(struct calm *calm, const json_t *info) {
-    json_t *conditions = health_conditions(info, NULL);
+    json_t *conditions = health_conditions(info);
     size_t index;
     const json_t *condition;
     calm->blocker[0] = '\0';
@@ -368,11 +368,9 @@ int verb_wait(int argc, char **argv) {
         {"stable", OPTION_STABLE, NULL, 0,
          "This node is in the majority, no member is suspected, views and rings agree, no topology change or catch-up is in progress, every live owner has its data, and nothing has changed for 2 s",
          0},
-        {"s", OPTION_STABLE, NULL, OPTION_HIDDEN, NULL, 0}, /* a released abbreviation */
         {"settled", OPTION_SETTLED, NULL, 0,
          "Like --stable, and all members of the managed topology are up and its store is available",
          0},
-        {"se", OPTION_SETTLED, NULL, OPTION_HIDDEN, NULL, 0}, /* a released abbreviation */
         {"serving", OPTION_SERVING, NULL, 0,
          "Every live member is serving. Add --alive N to also wait for members that are stopped",
          0},

@@ -70,7 +70,7 @@ static bool check_majority(const struct eviction *eviction, const char *subject)
     if (info == NULL) {
         return false;
     }
-    json_t *conditions = health_conditions(info, NULL);
+    json_t *conditions = health_conditions(info);
     /* A node that has just restarted knows that it lacks a majority before it raises an alarm. */
     const bool is_minority = json_is_false(json_object_get(info, "has_majority")) ||
                              json_find_named(conditions, "no_majority") != NULL ||

@@ -191,16 +191,9 @@ int verb_ring_plan(int argc, char **argv) {
     json_put(request, "add", options.add);
     json_put(request, "remove", options.remove);
     json_put(request, "weights", options.weights);
-    const bool has_placements = json_array_size(options.placements) > 0;
     json_put(request, "placements", options.placements);
     json_t *reply = command_ask(request, PLAN_MS);
-    int code = COMMAND_FAILURE;
-    if (reply != NULL && has_placements && !json_flag(reply, "supports_placements")) {
-        fputs("henge: this daemon is too old to preview --zone, --region or --vnodes; upgrade it\n",
-              stderr);
-    } else if (reply != NULL) {
-        code = command_show(reply, show_ring_plan);
-    }
+    const int code = reply != NULL ? command_show(reply, show_ring_plan) : COMMAND_FAILURE;
     json_decref(reply);
     return code;
 }

@@ -147,7 +147,7 @@ async function loadRefresh() {
       hotKeysDraw(load.hot_keys ?? []);
       membersDraw();
     }
-  } catch (error) { // an older daemon lacks the request, and its page has no load
+  } catch (error) {
     $('load').classList.add('stale');
     $('load-note').textContent = `Cannot refresh the load, so it is stale: ${error.message}`;
   }

@@ -162,12 +162,6 @@ function balanceDraw(ring) {
 
 const plural = (count, noun) => `${count} ${noun}${count === 1 ? '' : 's'}`;
 
-// An older daemon has no conditions; the server then derives findings from its other replies.
-function conditionsOf(status) {
-  return status.findings.map(finding => (
-    { name: '', severity: finding.level.toLowerCase(), cause: finding.text, remedy: finding.remedy }));
-}
-
 function conditionsDraw(conditions, alive, topology) {
   const activity = [topology?.catching_up > 0 && `${topology.catching_up} catching up`, topology?.change?.description];
   const isCritical = conditions.some(condition => condition.severity !== 'warning');
@@ -468,7 +462,7 @@ async function refresh() {
   try {
     const info = await get('/api/info');
     infoDraw(info);
-    conditionsDraw(info.conditions ?? conditionsOf(await get('/api/status')), info.members_alive, info.topology);
+    conditionsDraw(info.conditions, info.members_alive, info.topology);
     await listsRefresh(info);
     await rosterRefresh(info.topology);
     await eventsRefresh(info.topology?.is_managed);
