@@ -49,7 +49,7 @@ uint64_t ring_fingerprint_of_sum(const struct ring_parameters *parameters, uint6
     return hash64_pair(hash64_pair(algorithm, salt_hash), hash64_pair(sum, count));
 }
 
-/* For algorithm 1 this is the hash of the salt alone, which is what version 0.1.0 sends. */
+/* For algorithm 1 this is the hash of the salt alone. Members compare it, so it is fixed. */
 uint64_t ring_rules_hash(const uint8_t salt[16], uint64_t algorithm) {
     const uint64_t salt_hash = hash64(salt, 16);
     return algorithm == 1 ? salt_hash : hash64_pair(algorithm, salt_hash);

@@ -3,7 +3,7 @@
  *
  *     {"label": LABEL, "members": [[name, address, zone, generation, owns_nothing], ...]}
  *
- * Older releases neither write nor read the last element, which defaults to false.
+ * An older file lacks the last element, which defaults to false.
  * The list is held in memory only while it is loaded or saved. Owned by the main thread. */
 #ifndef ADMIN_EVENTS_KNOWN_MEMBERS_H
 #define ADMIN_EVENTS_KNOWN_MEMBERS_H

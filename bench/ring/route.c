@@ -226,11 +226,8 @@ static bool method_agrees(const struct route_tables *tables, const struct route_
 /* Adds the methods that can run. Returns false if one gives a wrong result. */
 static bool add_cases(const struct route_method *methods, const struct route_tables *tables,
                       const char *prefix) {
-    const bool has_locate_all = tables->library == NULL || tables->library->view_locate_all != NULL;
-    const unsigned lacking = (has_locate_all ? 0 : METHOD_NEEDS_LOCATE_ALL) |
-                             (tables->ketama != NULL ? 0 : METHOD_NEEDS_KETAMA);
     for (const struct route_method *method = methods; method->name != NULL; method++) {
-        if ((method->flags & lacking) != 0) {
+        if ((method->flags & METHOD_NEEDS_KETAMA) != 0 && tables->ketama == NULL) {
             continue;
         }
         if ((method->flags & METHOD_FIRST_UP) != 0 && !method_agrees(tables, method)) {

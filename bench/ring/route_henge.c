@@ -229,7 +229,6 @@ const struct route_method METHODS[] = {
     {"nearby in batches", by_nearby_many, METHOD_BATCHED, "locate_many"},
     {"route + 3 endpoints", by_endpoints, METHOD_FIRST_UP, NULL},
     {"route_many + 3 endpoints", by_endpoints_many, FIRST_UP_BATCHED, NULL},
-    {"locate_all", by_locate_all, METHOD_FIRST_UP | METHOD_NEEDS_LOCATE_ALL, "native 3 of maglev"},
-    {"locate_all_many", by_locate_all_many, FIRST_UP_BATCHED | METHOD_NEEDS_LOCATE_ALL,
-     "native 3 of maglev in batches"},
+    {"locate_all", by_locate_all, METHOD_FIRST_UP, "native 3 of maglev"},
+    {"locate_all_many", by_locate_all_many, FIRST_UP_BATCHED, "native 3 of maglev in batches"},
     {0}};

@@ -25,15 +25,14 @@ static bool load(struct route_library *library, const char *path) {
     const bool is_complete = handle != NULL && FIND(follower_create) && FIND(follower_destroy) &&
                              FIND(follower_refresh) && FIND(follower_view) && FIND(ring_hash) &&
                              FIND(view_endpoint) && FIND(view_locate) && FIND(view_locate_many) &&
-                             FIND(view_route) && FIND(view_route_many);
+                             FIND(view_route) && FIND(view_route_many) && FIND(view_locate_all) &&
+                             FIND(view_locate_all_many);
     if (!is_complete) {
         /* NOLINTNEXTLINE(concurrency-mt-unsafe): there is one thread */
-        fprintf(stderr, "henge bench route: %s; --library takes a libhenge.so of 0.6.0 or later\n",
+        fprintf(stderr, "henge bench route: %s; --library takes a libhenge.so of 0.7.0 or later\n",
                 dlerror());
         return false;
     }
-    (void)FIND(view_locate_all);
-    (void)FIND(view_locate_all_many);
     return true;
 }
 

@@ -28,8 +28,7 @@ struct route_tables {
 enum route_method_flags {
     METHOD_BATCHED = 1 << 0,
     METHOD_FIRST_UP = 1 << 1, /* returns the address of the first of henge's owners that is up */
-    METHOD_NEEDS_LOCATE_ALL = 1 << 2, /* which an older library lacks */
-    METHOD_NEEDS_KETAMA = 1 << 3
+    METHOD_NEEDS_KETAMA = 1 << 2
 };
 
 struct route_method {

@@ -29,7 +29,7 @@ bool config_is_seed_source(const char *seed);
 /* Copies a seed, adding the default port if it is an address without one. */
 void config_seed_canonical(const char *seed, char text_out[HENGE_ENDPOINT_BYTES]);
 
-/* These two checks only cause warnings, because the first release accepted both cases. The first
+/* These two checks only cause warnings. The first
  * returns the key of a setting that is not valid UTF-8, or NULL. The second returns whether all
  * users can read or write the key file. */
 const char *config_find_not_utf8(const struct henge_config *config);

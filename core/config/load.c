@@ -32,7 +32,6 @@ static bool key_file_set_from(struct henge_config *config, const char *config_pa
     const char *slash = strrchr(config_path, '/');
     const int length = snprintf(typed, sizeof(typed), "%s", value);
     const char *path = typed_unquote(typed_trim(typed));
-    /* For compatibility, try the working directory first. */
     if (path == NULL || length >= (int)sizeof(typed) || slash == NULL || path[0] == '/' ||
         path[0] == '\0' || file_exists(path)) {
         return config_set(config, "key_file", value, report);

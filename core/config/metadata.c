@@ -147,7 +147,7 @@ static bool is_pair_end(const char *behind) {
 }
 
 /* `rack=r1, disk=ssd` is two pairs. But `note=a, b, disk=ssd`, `url=x?a=1,b=2` and `cmd=run x=1`
- * could each be one pair with a long value, and for compatibility they are. So a comma or semicolon
+ * could each be one pair with a long value, and they are. So a comma or semicolon
  * must follow the first value, which may contain neither of them nor a '='. */
 static bool are_two_pairs(const char *value, const char *end) {
     const size_t between = strspn(end, pair_separators);

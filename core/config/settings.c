@@ -352,7 +352,7 @@ static const struct setting settings[] = {
     SETTING("topology.placement", topology_placement, choice, "ring | partitions", UNSET,
             "How keys are assigned to members, chosen when the topology is initialized. Use "
             "partitions for a new cluster: the load is more even, and each member shares keys with "
-            "fewer others. Releases that predate partitions cannot join such a cluster."),
+            "fewer others."),
     SETTING("topology.steps", topology_steps, yes_no, "yes | no", ALWAYS(1),
             "Moves partitions in small steps, if all live members allow it. With no, a joiner owns "
             "nothing until its change ends, so an abort is always immediate, but a restart repeats "

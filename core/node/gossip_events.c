@@ -9,7 +9,7 @@
 #include <string.h>
 
 _Static_assert(sizeof(struct henge_event) == 168,
-               "programs that were built with 0.1.0 have room for so much");
+               "applications allocate this struct, so its size is part of the ABI");
 
 enum {
     EVENTS_KEPT = 1, /* the idle capacity */

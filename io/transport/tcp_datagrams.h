@@ -17,8 +17,7 @@
  *     [u16 0xffff][u8 family][16 address][u16 port]    the sender's advertised address
  *
  * Like the source of a UDP packet, that address is not authenticated. Without the frame, the source
- * is the connection's host with `port`. Releases up to 0.5.0 send version 1 and ignore the version,
- * so they see neither. 0.6.0 answers every request, but asks only on connections from its own host.
+ * is the connection's host with `port`.
  *
  * A connection carries datagrams in one direction. When the pool is exhausted, the least recently
  * used connection is closed. Those that have never delivered an authentic datagram go first, except

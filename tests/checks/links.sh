@@ -23,8 +23,5 @@ broken b.md '[x](..)' "..: leads outside"
 broken b.md '[x](#no)' "#no: no such anchor"
 broken "$pages/b.md" '[x](a.md#comment)' "a.md#comment: no such anchor"
 broken b.c "puts(\"see $pages/no.md\");" "$pages/no.md: no such file"
-printf '%s\n' '# Old' '' 'This page has moved to [a.md](a.md).' >"$scratch/$pages/old.md"
-echo "$pages/old.md" >"$scratch/released-links"
-broken b.c "puts(\"see $pages/old.md\");" "$pages/old.md: that page has moved"
 broken b.h "/* $pages/a.md#no */" "$pages/a.md#no: no such anchor"
 finish

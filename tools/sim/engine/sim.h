@@ -116,7 +116,7 @@ enum sim_action_kind {
     SIM_HEAL,          /* ends every fault of `who`, and with all hosts those of the network */
     /* Later ones stand here, so that older runs keep their trace hashes. */
     SIM_BROADCAST,       /* asked of nodes: sends `amount` bytes to all members */
-    SIM_EARLIER_VERSION, /* a fault: it ignores broadcasts, like early 0.1.0 builds */
+    SIM_EARLIER_VERSION, /* a fault: it ignores broadcasts */
     SIM_INSTALL,         /* a request: each of `who` installs the ring of version `amount`, in which
                           all hosts but some own keys; every tenth version gives the ring back */
     SIM_HINT,            /* a request: henge_node_hint_failure about host `amount` */
