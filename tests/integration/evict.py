@@ -15,7 +15,7 @@ from harness.daemons import henge  # noqa: E402
 from harness.waiting import until  # noqa: E402
 
 HENGE = f"{TOOLS}/henge"
-WARNING = "cannot reach a majority"
+REFUSAL = "cannot reach a majority"
 
 
 def on_node(work, node, *arguments):
@@ -71,7 +71,7 @@ def with_majority(work):
     for node in "n1", "n2":
         await_health(work, node, 1, ["members_down"])
     code, output = on_terminal(work, "", "evict", "n6")
-    assert code == 0 and WARNING not in output, output
+    assert code == 0 and REFUSAL not in output, output
     for node in "n1", "n2":
         await_health(work, node, 0, [])
     former = json.loads(on_node(work, "n2", "members", "--json").stdout)["former"]
@@ -87,15 +87,17 @@ def without_majority(work):
     waited = on_node(work, "n1", "wait", "--stable", "-t", "3")
     assert waited.returncode == 1 and "[no_majority]" in waited.stderr, waited
 
-    refused = on_node(work, "n1", "evict", "--dead")
-    assert refused.returncode == 1 and "add --yes" in refused.stderr, refused
-    code, output = on_terminal(work, "\x04", "evict", "n2")  # a script must not be asked
-    assert code == 0 and WARNING in output and "[y/N]" not in output, output
-    code, output = on_terminal(work, "", "evict", "--yes", "n3")
-    assert code == 0 and WARNING in output and "[y/N]" not in output, output
-    script = on_node(work, "n1", "evict", "n4")
-    assert script.returncode == 0 and WARNING in script.stderr, script
-    assert json.loads(on_node(work, "n1", "evict", "n5", "--json").stdout)["name"] == "n1"
+    for arguments in ["--dead"], ["n2"], ["n2", "n3", "n4", "n5"], ["n2", "--json"]:
+        refused = on_node(work, "n1", "evict", *arguments)
+        assert refused.returncode == 1 and "add --yes" in refused.stderr, refused
+    code, output = on_terminal(work, "y\n", "evict", "n2")  # a script must not be asked
+    assert code == 1 and REFUSAL in output and "[y/N]" not in output, output
+    await_health(work, "n1", 4, ["no_majority", "members_down"])
+
+    assert json.loads(on_node(work, "n1", "evict", "--yes", "n2", "--json").stdout)["name"] == "n1"
+    assert on_node(work, "n1", "evict", "--yes", "n3", "n4").returncode == 0
+    assert on_node(work, "n1", "evict", "n5").returncode == 1  # one of two is no majority
+    assert on_node(work, "n1", "evict", "--dead", "--yes").stdout == "n1 has evicted n5\n"
     await_health(work, "n1", 0, [])
 
 

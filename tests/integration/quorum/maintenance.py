@@ -207,7 +207,8 @@ def check_lost_majority(members):
     survivor.start()
     until(lambda: survivor.henge("info").returncode and "the survivor does not answer")
     for member in lost:
-        until(lambda: (done := survivor.henge("evict", member.name)).returncode and done.stderr)
+        until(lambda: (done := survivor.henge("evict", "--yes", member.name)).returncode
+              and done.stderr)
     for member in lost:
         shutil.rmtree(member.name)
         member.start()

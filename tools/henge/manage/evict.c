@@ -1,4 +1,4 @@
-/* evict.c - `henge evict`: removes members from the cluster, after a warning if this node may be
+/* evict.c - `henge evict`: removes members from the cluster. That needs --yes if this node may be
  * on the minority side of a partition. */
 #include "admin/common/health.h"
 #include "admin/common/json_tools.h"
@@ -63,9 +63,13 @@ static bool find_dead(json_t *names) {
     return true;
 }
 
-/* Warns if the node lacks a majority, but does not ask: a script that has a terminal would wait for
- * the answer forever. Returns whether to go on. */
-static bool check_majority(const struct eviction *eviction, const char *subject) {
+/* Evictions shorten the list of voters, so enough of them give a minority a majority while the other
+ * side still has its own. They add up, so each one needs the flag, and not just the last. There is
+ * no prompt, because a script that has a terminal would wait for the answer forever. */
+static bool may_evict(const struct eviction *eviction) {
+    if (eviction->is_confirmed) {
+        return true;
+    }
     json_t *info = command_ask(command_request("info"), COMMAND_ASK_MS);
     if (info == NULL) {
         return false;
@@ -74,20 +78,18 @@ static bool check_majority(const struct eviction *eviction, const char *subject)
     /* A node that has just restarted knows that it lacks a majority before it raises an alarm. */
     const bool is_minority = json_is_false(json_object_get(info, "has_majority")) ||
                              json_find_named(conditions, "no_majority") != NULL ||
-                             json_find_named(conditions, "isolated") != NULL;
+                             json_find_named(conditions, "isolated") != NULL ||
+                             json_find_named(conditions, "holders_missing") != NULL;
     if (is_minority) {
-        (void)command_fail("warning: %s cannot reach a majority of the cluster. If the network is "
-                           "partitioned, %s may be healthy, and this eviction will remove it when "
-                           "the partition heals.",
-                           json_text(info, "name", "this node"), subject);
+        (void)command_fail("no member was evicted, because %s cannot reach a majority. If the "
+                           "network is partitioned, the others are still serving, and an eviction "
+                           "could let both sides accept writes. Make sure that the members to "
+                           "evict have stopped for good, and then add --yes",
+                           json_text(info, "name", "this node"));
     }
     json_decref(conditions);
     json_decref(info);
-    if (is_minority && eviction->takes_dead && !eviction->is_confirmed) {
-        (void)command_fail("no member was evicted; add --yes if none of the dead will return");
-        return false;
-    }
-    return true;
+    return !is_minority;
 }
 
 static json_t *request_for(const char *name) {
@@ -126,25 +128,23 @@ static int evict_many(const struct eviction *eviction) {
 }
 
 static int evict(const struct eviction *eviction) {
-    if (json_object_size(eviction->names) == 1) {
-        const char *name = json_object_iter_key(json_object_iter(eviction->names));
-        char done[128];
-        snprintf(done, sizeof(done), "has evicted %.63s", name);
-        return check_majority(eviction, name) ? command_ask_for_change(request_for(name), done)
-                                              : COMMAND_FAILURE;
-    }
-    if (eviction->takes_dead && !find_dead(eviction->names)) {
+    if ((eviction->takes_dead && !find_dead(eviction->names)) || !may_evict(eviction)) {
         return COMMAND_FAILURE;
     }
-    return check_majority(eviction, "a member that seems dead") ? evict_many(eviction)
-                                                                : COMMAND_FAILURE;
+    if (eviction->takes_dead || json_object_size(eviction->names) > 1) {
+        return evict_many(eviction);
+    }
+    const char *name = json_object_iter_key(json_object_iter(eviction->names));
+    char done[128];
+    snprintf(done, sizeof(done), "has evicted %.63s", name);
+    return command_ask_for_change(request_for(name), done);
 }
 
 int verb_evict(int argc, char **argv) {
     static const struct argp_option list[] = {
         {"dead", OPTION_DEAD, NULL, 0, "Evict every member that 'henge members' reports as dead",
          0},
-        {"yes", 'y', NULL, 0, "Allow --dead on a node that cannot reach a majority", 0},
+        {"yes", 'y', NULL, 0, "Evict even if this node cannot reach a majority", 0},
         {0}};
     static const struct argp argp = {
         .options = list,
@@ -154,7 +154,8 @@ int verb_evict(int argc, char **argv) {
             "Removes other members, dead or alive, from the cluster.\v"
             "If a member is alive, its daemon keeps running outside the cluster until "
             "'henge join' is run there, or rejoins automatically if rejoin_after_eviction is "
-            "set. If this node cannot reach a majority, the command prints a warning. "
+            "set. If this node cannot reach a majority, the members may only be partitioned, so "
+            "the command needs --yes. "
             "If one eviction fails, the others are still made, and the exit code is 1. "
             "Under a managed topology, a member keeps its ranges: use 'henge topology out' or 'henge topology replace'.",
         .children = common_options_child};
