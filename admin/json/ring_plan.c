@@ -73,6 +73,36 @@ static bool check_list(const json_t *request, const char *key, json_type kind,
     return true;
 }
 
+/* Replaces the entry's text with the value that a member with this setting would have. */
+static bool parse_setting(json_t *entry, const char *key, struct henge_config *config,
+                          const char *field, struct reason *reason) {
+    const char *text = json_text(entry, key, NULL);
+    char problem[HENGE_REASON_BYTES];
+    if (text == NULL) {
+        return true;
+    }
+    if (henge_config_set(config, key, text, problem, sizeof(problem)) != HENGE_OK) {
+        return reason_set(reason, "no member can have this %s", problem);
+    }
+    json_put_text(entry, key, field);
+    return true;
+}
+
+static bool parse_settings(const json_t *entries, struct reason *reason) {
+    struct henge_config config;
+    size_t index;
+    json_t *entry;
+    henge_config_init(&config, HENGE_PRESET_LAN);
+    json_array_foreach(entries, index, entry) {
+        if (!parse_setting(entry, "name", &config, config.name, reason) ||
+            !parse_setting(entry, "zone", &config, config.zone, reason) ||
+            !parse_setting(entry, "region", &config, config.region, reason)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static struct henge_ring_member *find(const struct side *side, const char *name) {
     for (size_t i = 0; i < side->count; i++) {
         if (strcmp(side->members[i].name, name) == 0) {
@@ -139,11 +169,6 @@ static bool place_all(struct side *side, const json_t *entries, struct reason *r
         if (vnodes < 1 || vnodes > VNODES_MAX) {
             return reason_set(reason, "vnodes must be 1 to %d", VNODES_MAX);
         }
-        if (strlen(json_text(entry, "zone", "")) >= HENGE_LABEL_BYTES ||
-            strlen(json_text(entry, "region", "")) >= HENGE_LABEL_BYTES) {
-            return reason_set(reason, "a zone or region has at most %d bytes",
-                              HENGE_LABEL_BYTES - 1);
-        }
         for (size_t i = 0; i < side->count; i++) {
             if (name == NULL || strcmp(side->members[i].name, name) == 0) {
                 place(&side->members[i], entry);
@@ -162,11 +187,9 @@ static bool add_all(struct side *side, const struct ring_plan *plan, const json_
         if (find(side, name) != NULL) {
             return reason_set(reason, "add: \"%.64s\" is already a member", name);
         }
-        if (name[0] == '\0' || strlen(name) >= HENGE_NAME_BYTES || weight_of(entry) < 0) {
-            return reason_set(reason,
-                              "add: \"%.64s\": the name must be 1 to %d bytes and the weight 0 to "
-                              "%d",
-                              name, HENGE_NAME_BYTES - 1, WEIGHT_MAX);
+        if (name[0] == '\0' || weight_of(entry) < 0) {
+            return reason_set(reason, "add: \"%.64s\" needs a name, and a weight from 0 to %d",
+                              name, WEIGHT_MAX);
         }
         side->members[side->count++] =
             (struct henge_ring_member){.size_bytes = sizeof(*side->members),
@@ -309,10 +332,59 @@ static json_t *compare(const struct side *before, const struct side *after, size
     return document;
 }
 
+/* Whether a member would have virtual nodes for which it has not chosen tokens yet. Its choices
+ * depend on the ring at that time. */
+static bool chooses_tokens(const struct ring_plan *plan, const struct side *before,
+                           const struct side *after) {
+    bool has_choices = plan->has_token_choices, gains_tokens = false;
+    for (size_t i = 0; i < before->count; i++) {
+        has_choices |= before->members[i].choices_bytes > 0;
+    }
+    for (size_t i = 0; has_choices && i < after->count; i++) {
+        const struct henge_ring_member *old = find(before, after->members[i].name);
+        const int points = after->members[i].vnodes * after->members[i].weight;
+        gains_tokens |= points > (old != NULL ? old->vnodes * old->weight : 0);
+    }
+    return gains_tokens;
+}
+
+/* Why the real change may move other keys than the preview, or NULL if it is exact. */
+static const char *inexactness(const struct ring_plan *plan, const struct side *before,
+                               const struct side *after) {
+    if (plan->source == RING_PLAN_MANAGED) {
+        return "it starts from what the listed members advertise, which may differ from the "
+               "managed topology; 'henge topology drain', 'out', 'weight' and 'replace' with "
+               "--dry-run are exact";
+    }
+    if (plan->source == RING_PLAN_INSTALLED) {
+        return "it starts from what the listed members advertise, which may differ from the "
+               "installed ring";
+    }
+    for (size_t i = 0; i < after->count; i++) {
+        if (after->members[i].ring_state != HENGE_RING_ACTIVE && after->members[i].weight > 0) {
+            return "it leaves out the joins and drains that are in progress; repeat it once they "
+                   "have ended";
+        }
+    }
+    return chooses_tokens(plan, before, after)
+               ? "with ring.token_choices, members choose their new tokens only when the change is "
+                 "made"
+               : NULL;
+}
+
+static void put_exactness(json_t *document, const char *cause) {
+    json_put_bool(document, "is_estimate", cause != NULL);
+    if (cause != NULL) {
+        json_put(document, "warning", json_sprintf("this preview is an estimate: %s", cause));
+    }
+}
+
 static bool sides_make(struct side *before, struct side *after, const struct ring_plan *plan,
-                       const json_t *request, struct reason *reason) {
+                       json_t *request, struct reason *reason) {
     const json_t *added = json_object_get(request, "add");
-    return side_init(before, plan, 0, reason) &&
+    return parse_settings(added, reason) &&
+           parse_settings(json_object_get(request, "placements"), reason) &&
+           side_init(before, plan, 0, reason) &&
            side_init(after, plan, json_array_size(added), reason) &&
            weigh_all(after, json_object_get(request, "weights"), reason) &&
            remove_all(after, json_object_get(request, "remove"), reason) &&
@@ -334,15 +406,24 @@ json_t *ring_plan_json(const struct ring_plan *plan, const json_t *request,
         reason_set(reason_out, "the number of owners must be 1 to %d", HENGE_ROUTE_OWNERS_MAX);
         return NULL;
     }
+    json_t *parsed = json_deep_copy(request); /* the sides point into it */
+    if (parsed == NULL) {
+        reason_set(reason_out, "out of memory");
+        return NULL;
+    }
     struct side before = {0};
     struct side after = {0};
     json_t *document = NULL;
-    if (sides_make(&before, &after, plan, request, reason_out) &&
+    if (sides_make(&before, &after, plan, parsed, reason_out) &&
         side_build(&before, plan, (size_t)owners, reason_out) &&
         side_build(&after, plan, (size_t)owners, reason_out)) {
         document = compare(&before, &after, (size_t)owners, reason_out);
     }
+    if (document != NULL) {
+        put_exactness(document, inexactness(plan, &before, &after));
+    }
     side_deinit(&before);
     side_deinit(&after);
+    json_decref(parsed);
     return document;
 }

@@ -10,11 +10,16 @@
 #include <henge/ring.h>
 #include <jansson.h>
 
+/* What decides the cluster's real ring. */
+enum ring_plan_source { RING_PLAN_GOSSIP, RING_PLAN_INSTALLED, RING_PLAN_MANAGED };
+
 struct ring_plan {
     const struct henge_ring_parameters *parameters;
     const struct henge_ring_member *members; /* before the changes */
     size_t count;
-    uint16_t vnodes; /* of members that are added */
+    uint16_t vnodes;        /* of members that are added */
+    bool has_token_choices; /* likewise */
+    enum ring_plan_source source;
 };
 
 /* The request, in which each part may be missing:
@@ -29,6 +34,7 @@ struct ring_plan {
  *      "replicas_before","replicas_after"}]}
  *
  *     supports_placements  true; the CLI of 0.7.0 requires it with "placements"
+ *     is_estimate    the real change may move other keys, and "warning" says why
  *     moved          part of the hash space that gets another first owner
  *     lists_moved    part of the hash space whose list of owners changes
  *     copies         data to copy, in units of one copy of all data

@@ -447,8 +447,14 @@ static json_t *read_plan(struct henge_admin *admin, const struct henge_view *vie
     if (members == NULL) {
         return control_error("invalid", "out of memory");
     }
-    struct ring_plan plan = {
-        .parameters = &parameters, .members = members, .vnodes = (uint16_t)config->vnodes};
+    struct ring_plan plan = {.parameters = &parameters,
+                             .members = members,
+                             .vnodes = (uint16_t)config->vnodes,
+                             .has_token_choices = config->ring_token_choices > 1,
+                             .source = henge_view_epoch(view) != 0 ? RING_PLAN_MANAGED
+                                       : henge_view_installed_version(view) != 0
+                                           ? RING_PLAN_INSTALLED
+                                           : RING_PLAN_GOSSIP};
     struct henge_member member;
     for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
         if (is_in_ring(view, &member)) {
@@ -457,12 +463,6 @@ static json_t *read_plan(struct henge_admin *admin, const struct henge_view *vie
     }
     json_t *document = ring_plan_json(&plan, request, &reason);
     free(members);
-    if (document != NULL && henge_view_epoch(view) != 0) {
-        json_put_text(document, "warning",
-                      "this preview starts from what the listed members advertise, which may "
-                      "differ from the managed topology; 'henge topology drain', 'out', 'weight' "
-                      "and 'replace' with --dry-run are exact");
-    }
     return document != NULL ? document : control_error("invalid", "%s", reason.text);
 }
 

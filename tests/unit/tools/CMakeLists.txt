@@ -39,5 +39,5 @@ henge_unit_test(test_down_sample TIER quick
     LINK ring base)
 henge_unit_test(test_ring_plan TIER quick
     SOURCES test_ring_plan.c
-    LINK ring_plan tools_common ring base)
+    LINK ring_plan tools_common config ring base)
 henge_waits(20 test_henged)

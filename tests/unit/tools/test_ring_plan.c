@@ -199,11 +199,17 @@ Test(ring_plan, an_invalid_plan_is_refused_with_a_reason) {
         {"{\"placements\":[{\"name\":\"x\",\"zone\":\"a\"}]}", "no member"},
         {"{\"placements\":[{\"vnodes\":0}]}", "1 to 1000"},
         {"{\"placements\":[{\"zone\":1}]}", "must be a string"},
-        {"{\"add\":[{}]}", "the name must be"},
+        {"{\"add\":[{}]}", "needs a name"},
+        {"{\"add\":[{\"name\":\"\"}]}", "name: required"},
+        {"{\"add\":[{\"name\":\"n7,n8\"}]}", "may contain only"},
+        {"{\"add\":[{\"name\":\"n7=a\"}]}", "may contain only"},
+        {"{\"add\":[{\"name\":\"n7 a\"}]}", "may contain only"},
+        {"{\"add\":[{\"name\":\"x\",\"zone\":\"a\\tb\"}]}", "control characters"},
+        {"{\"placements\":[{\"region\":\"a\\tb\"}]}", "control characters"},
         {"{\"add\":[{\"name\":\"x\",\"weight\":101}]}", "0 to 100"},
         {"{\"add\":[{\"name\":\"0123456789012345678901234567890123456789"
          "012345678901234567890123\"}]}",
-         "the name must be"},
+         "longer than 63 bytes"},
     };
     const struct ring_plan plan = plan_of(3, 3);
     for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++) {
@@ -226,4 +232,46 @@ Test(ring_plan, a_member_alone_in_its_zone_gets_a_copy_of_every_key) {
     cr_assert_eq(number(document, NULL, "moved"), 0);
     cr_assert_gt(number(document, NULL, "copies"), 0);
     json_decref(document);
+}
+
+Test(ring_plan, a_zone_is_read_as_its_setting_would_be) {
+    const struct ring_plan plan = plan_of(6, 3);
+    json_t *document = planned(&plan, "{\"add\":[{\"name\":\"x \",\"zone\":\" 'a'\"}]}");
+    cr_assert_str_eq(json_text(member_of(document, "x"), "zone", ""), "a");
+    json_decref(document);
+}
+
+/* `cause` is NULL if the preview is exact. */
+static void expect_estimate(const struct ring_plan *plan, const char *request, const char *cause) {
+    json_t *document = planned(plan, request);
+    const char *warning = json_text(document, "warning", NULL);
+    cr_expect_eq(json_flag(document, "is_estimate"), cause != NULL, "%s", request);
+    cr_expect(cause == NULL ? warning == NULL : warning != NULL && strstr(warning, cause) != NULL,
+              "%s", request);
+    json_decref(document);
+}
+
+Test(ring_plan, an_estimate_says_that_it_is_one) {
+    static const char add[] = "{\"add\":[{\"name\":\"x\"}]}", remove[] = "{\"remove\":[\"n1\"]}";
+    static const uint8_t choices[] = {0x21};
+    struct ring_plan plan = plan_of(6, 3);
+    expect_estimate(&plan, add, NULL);
+    plan.has_token_choices = true;
+    expect_estimate(&plan, add, "ring.token_choices");
+    expect_estimate(&plan, "{\"weights\":[{\"name\":\"n1\",\"weight\":2}]}", "ring.token_choices");
+    expect_estimate(&plan, remove, NULL);
+
+    plan = plan_of(6, 3); /* a router that lacks the setting of its servers */
+    members[0].choices = choices;
+    members[0].choices_bytes = sizeof(choices);
+    expect_estimate(&plan, add, "ring.token_choices");
+
+    plan = plan_of(6, 3);
+    members[1].ring_state = HENGE_RING_DRAINING;
+    expect_estimate(&plan, add, "in progress");
+    expect_estimate(&plan, remove, NULL);
+    plan.source = RING_PLAN_INSTALLED;
+    expect_estimate(&plan, remove, "installed ring");
+    plan.source = RING_PLAN_MANAGED;
+    expect_estimate(&plan, remove, "--dry-run");
 }

@@ -76,8 +76,21 @@ static void placement_parse(struct plan_options *options, const char *key, char 
     (void)json_array_append_new(options->placements, entry);
 }
 
+/* A zone may contain a comma, so "s1=a,s2=b" would otherwise put s1 in the zone "a,s2=b". */
+static void refuse_list(const char *argument, struct argp_state *state) {
+    if (argument[strcspn(argument, ",\"")] == ',') {
+        argp_error(state,
+                   "'%s' is a list; repeat the option for each member. If the comma belongs to a "
+                   "zone or a region, put that in double quotes",
+                   argument);
+    }
+}
+
 static error_t plan_parse(int key, char *argument, struct argp_state *state) {
     struct plan_options *options = state->input;
+    if (key == 'a' || key == 'r' || key == OPTION_ZONE || key == OPTION_REGION) {
+        refuse_list(argument, state);
+    }
     switch (key) {
     case 'a':
         add_parse(options, argument, state);
@@ -135,9 +148,10 @@ static void ring_print(const char *when, const json_t *ring, FILE *out) {
 void show_moved(const json_t *document, FILE *out) {
     fprintf(out,
             "%.2f%% of keys change their primary owner; data to copy: %.2f%% of the data set, "
-            "in %" PRId64 " moves\n",
+            "in %" PRId64 " moves%s\n",
             json_fraction(document, "moved", 0) * 100, json_fraction(document, "copies", 0) * 100,
-            json_number(document, "moves", 0));
+            json_number(document, "moves", 0),
+            json_flag(document, "is_estimate") ? " (an estimate)" : "");
 }
 
 void show_ring_plan(const json_t *document, FILE *out) {
