@@ -158,7 +158,7 @@ class storage {
     }
     virtual void scan_group(call &, const henge_group_range &) {
     }
-    /* For the tests: loses what a power failure could. The destructor follows. */
+    /* Loses what a power failure could. The destructor follows. check_storage fails without it. */
     virtual void crash() {
     }
 

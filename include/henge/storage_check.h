@@ -2,7 +2,7 @@
  * deterministic simulation of a cluster.
  *
  *     const struct henge_storage_check check = {
- *         .size_bytes = sizeof(check), .open = my_open, .close = my_close};
+ *         .size_bytes = sizeof(check), .open = my_open, .close = my_close, .crash = my_crash};
  *     const struct henge_simulation simulation = {.size_bytes = sizeof(simulation), .seed = 1};
  *     return henge_storage_check(&check) + henge_storage_simulate(&check, &simulation, NULL) != 0;
  *
@@ -20,7 +20,7 @@
 extern "C" {
 #endif
 
-/* Only `open` and `close` are required. A field of 0 has its default. */
+/* `open` and `close` are required, and henge_storage_check also needs `crash`. A field of 0 has its default. */
 struct henge_storage_check {
     size_t size_bytes;
     void *context; /* the first argument of `open`, `report`, `update` and `choose` */
@@ -52,10 +52,11 @@ struct henge_storage_check {
 };
 typedef struct henge_storage_check henge_storage_check_t;
 
-/* Checks each rule on a new storage, and returns the number of violated rules. A call that times
- * out ends the run. The rules about power failures are skipped without a `crash` hook, and those
- * about `discard`, `scan_group` and `allows_expiry` unless these are set. The checks damage
- * nothing, so a report of damage is a violation. Any thread. [may block] */
+/* Checks each rule on a new storage, and returns the number of rules that have not passed. Without
+ * a `crash` hook, that includes the rules about power failures, which cannot be checked. Those
+ * about `discard`, `scan_group` and `allows_expiry` apply only if these are set. A call that times
+ * out ends the run. The checks damage nothing, so a report of damage is a violation. Any thread.
+ * [may block] */
 HENGE_PUBLIC unsigned henge_storage_check(const struct henge_storage_check *check);
 
 /* --- Simulation --- */

@@ -340,7 +340,10 @@ int main(int argc, char **argv) try {
     small.value_bytes_max = small.key_bytes_max = 64;
     REQUIRE(henge::check_storage(henge::engine_of<forgetful_storage>(), small) > 0);
     REQUIRE(henge::check_storage(henge::engine_of<dropping_storage>(), small) > 0);
-    REQUIRE(henge::check_storage(henge::engine_of<asynchronous_storage>(), small) == 0);
+    henge::engine correct = henge::engine_of<asynchronous_storage>();
+    REQUIRE(henge::check_storage(correct, small) == 0);
+    correct.has_crash = false; /* so that the rules about power failures cannot be checked */
+    REQUIRE(henge::check_storage(correct, small) == 2);
     check_failures(argv[1]);
     check_batch_without_memory(argv[1]);
     const std::string empty = std::string(argv[1]) + "/empty";

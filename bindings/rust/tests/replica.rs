@@ -49,7 +49,8 @@ fn the_example_passes_both_checks() -> Result<(), Violations> {
 #[test]
 fn a_check_covers_the_optional_parts_and_reports_lost_writes() {
     let mut check = Check::new(memory(&Arc::default())).limits(256, 4096);
-    check.conformance().unwrap();
+    let unchecked = check.conformance().unwrap_err().0;
+    assert!(unchecked.len() == 2 && unchecked.iter().all(|each| each.contains("no `crash` hook")));
     let found = check.crash(|mut storage| storage.records.clear()).conformance().unwrap_err();
     assert!(found.0[0].contains("yielded nothing"), "{found}");
     let failing = |_: &_| Err::<Memory, _>("no disk");

@@ -566,7 +566,11 @@ unsigned henge_storage_check(const struct henge_storage_check *given) {
     for (size_t i = 0; i < COUNT_OF(RULES) && !driver.has_timed_out; i++) {
         const bool crashes =
             RULES[i].run == survives_crash || RULES[i].run == syncs_inherited_writes;
-        if (crashes && check.crash == NULL) {
+        if (crashes && check.crash == NULL) { /* a rule that was not checked has not passed */
+            violated++;
+            check.report(check.context, RULES[i].name,
+                         "not checked, because there is no `crash` hook. Add one that discards "
+                         "what a power failure would; see \"Testing your engine\" in the manual");
             continue;
         }
         driver_init(&driver, &check);

@@ -85,7 +85,16 @@ Test(rules, later_callbacks_are_optional) {
 Test(rules, torn_records_are_found_without_a_crash_hook) {
     struct henge_storage_check check = engine_hooks(COMPLETES_INLINE, BUG_CLOSE_TEARS);
     check.crash = NULL;
-    cr_assert_eq(run(check), 1, "%s", violations);
+    cr_assert_eq(run(check), 3, "%s", violations);
+    cr_assert_not_null(strstr(violations, "a killed process leaves whole records"));
+}
+
+Test(rules, rules_that_were_not_checked_do_not_pass) {
+    struct henge_storage_check check = engine_hooks(COMPLETES_INLINE, BUG_SYNC_DOES_NOTHING);
+    check.crash = NULL;
+    cr_assert_geq(run(check), 2, "%s", violations);
+    cr_assert_eq(reports, RULES);
+    cr_assert_not_null(strstr(violations, "survive a crash: not checked, because there is no"));
 }
 
 Test(rules, each_rule_catches_its_bug, TIER_CI_SANITIZED_LONG) {

@@ -85,9 +85,10 @@ impl<S: Storage> Check<S> {
         }
     }
 
-    /// Closes a storage as a power failure would. **Without this, neither test can tell whether your
-    /// `sync` works.** It must lose the unsynced writes, for example by truncating a log to its
-    /// synced length. `drop` is enough only if they have not left your own buffers.
+    /// Closes a storage as a power failure would. Nothing else can show that `sync` works, so
+    /// [`conformance`](Self::conformance) fails without it. It must lose the unsynced writes, for
+    /// example by truncating a log to its synced length. `drop` is enough only if they have not
+    /// left your own buffers.
     pub fn crash(mut self, crash: fn(S)) -> Self {
         self.hooks.crash = Some(crash);
         self.raw.crash = Some(engine::close::<S, true>);
