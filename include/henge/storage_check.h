@@ -20,7 +20,7 @@
 extern "C" {
 #endif
 
-/* `open` and `close` are required, and henge_storage_check also needs `crash`. A field of 0 has its default. */
+/* Both tests need `open` and `close`, and the check needs `crash`. Other fields may be 0. */
 struct henge_storage_check {
     size_t size_bytes;
     void *context; /* the first argument of `open`, `report`, `update` and `choose` */

@@ -60,7 +60,7 @@ class Handlers(DaemonTest):
         for call in ("J member-joined n2 $(id)", "J member-joined n3 c", "R topology-changed  ",
                      "L member-left n2 $(id)", "F member-failed n3 c"):
             self.until(call, lambda: call in self.read("calls").splitlines())
-        self.henge("n1", "evict", "n3")
+        self.henge("n1", "evict", "--yes", "n3")
         self.until("the eviction", lambda: "L member-removed n3" in self.read("calls"))
         self.daemons["n1"].terminate()
         self.assertEqual(self.daemons["n1"].wait(DEADLINE_S), 0)

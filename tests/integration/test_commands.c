@@ -48,6 +48,15 @@ static void expect_all(const struct complaint *complaints, size_t count) {
     }
 }
 
+Test(commands, a_preview_refuses_lists) {
+    static const struct complaint complaints[] = {
+        {"henge ring plan --add n7:a,n8", 2, "repeat the option for each member"},
+        {"henge ring plan --zone s1=a,s2=b", 2, "repeat the option for each member"},
+    };
+    expect_all(complaints, sizeof(complaints) / sizeof(complaints[0]));
+    daemons_end(directory);
+}
+
 Test(commands, of_henge_report_what_is_wrong) {
     static const struct complaint complaints[] = {
         {"henge", 2, "missing command; see 'henge --help'"},
@@ -63,7 +72,6 @@ Test(commands, of_henge_report_what_is_wrong) {
         {"henge set-weight", 2, "missing weight: henge set-weight N"},
         {"henge set-meta pair", 2, "pair"},
         {"henge evict", 2, "missing member: henge evict NAME"},
-        {"henge ring plan --zone s1=a,s2=b", 2, "repeat the option for each member"},
         {"henge evict a --dead", 2, "either names or --dead"},
         {"henge join 10.0.0", 2, "10.0.0"},
         {"henge leave --timeout 1m1s", 2, "1 to 60 whole seconds"},

@@ -63,9 +63,9 @@ static bool find_dead(json_t *names) {
     return true;
 }
 
-/* Evictions shorten the list of voters, so enough of them give a minority a majority while the other
- * side still has its own. They add up, so each one needs the flag, and not just the last. There is
- * no prompt, because a script that has a terminal would wait for the answer forever. */
+/* Evictions shorten the list of voters, so enough of them give a minority a majority while the
+ * other side still has its own. They add up, so each one needs the flag, and not just the last.
+ * There is no prompt, because a script that has a terminal would wait for the answer forever. */
 static bool may_evict(const struct eviction *eviction) {
     if (eviction->is_confirmed) {
         return true;
