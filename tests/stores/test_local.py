@@ -48,6 +48,7 @@ def deleted_and_restored(store, path):
 
 
 def invalid_settings(driver, directory):
+    (directory / "good").write_text(f"user:{SECRET}")
     (directory / "no-colon").write_text(SECRET)
     (directory / "two-lines").write_text(f"user:{SECRET}\nmore\n")
     host = "127.0.0.1:2379"  # never contacted: opening does not connect
@@ -68,11 +69,15 @@ def invalid_settings(driver, directory):
             (f"etcd://{host}", {"password": f"user:{SECRET}"}, "No such file"),
             (f"etcd://{host}", {"password": directory / "no-colon"}, "USER:PASSWORD"),
             (f"etcd://{host}", {"password": directory / "two-lines"}, "one line"),
+            (f"etcd://{host},etcd.invalid", {"password": directory / "good"}, "unencrypted"),
+            ("etcd://127.0.0.1.invalid", {"password": directory / "good"}, "unencrypted"),
             ("kubernetes:///space/name", {}, "KUBERNETES_SERVICE_HOST"),
             (f"kubernetes://{host}/space/Name", {}, "lowercase"),
             (f"kubernetes://{host}/../secrets", {}, "lowercase"),
             (f"kubernetes://{host}/a/b/c", {}, "NAMESPACE")):
         expect(driver.try_open(url, **credentials), "INVALID", words)
+    for url in f"etcd://{host},[::1],localhost", "http://etcd.invalid", "etcds://etcd.invalid":
+        driver.open(url, password=directory / "good")
     assert driver.open("etcd://[::1],localhost:1").name == \
         "etcd://[::1]:2379,localhost:1/henge/topology"
     assert driver.open(f"http://{host},http://{host}/a/b").name == f"http://{host},{host}/a/b"

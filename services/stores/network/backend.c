@@ -106,6 +106,25 @@ static bool copy_path(char path_out[PATH_MAX], const char *path) {
     return snprintf(path_out, PATH_MAX, "%s", path != NULL ? path : "") < PATH_MAX;
 }
 
+/* A host name other than localhost may resolve to anything. */
+static bool is_loopback(const char *endpoint) {
+    static const char localhost[] = "localhost:", ipv6[] = "[::1]:", ipv4[] = "127.";
+    return strncmp(endpoint, localhost, strlen(localhost)) == 0 ||
+           strncmp(endpoint, ipv6, strlen(ipv6)) == 0 ||
+           (strncmp(endpoint, ipv4, strlen(ipv4)) == 0 &&
+            endpoint[strspn(endpoint, "0123456789.")] == ':');
+}
+
+static bool would_leak_password(const struct network_store *store) {
+    const struct store_url *url = &store->url;
+    bool is_remote = false;
+    for (size_t i = 0; i < url->endpoints_count; i++) {
+        is_remote |= !is_loopback(url->endpoints[i]);
+    }
+    return is_remote && store->password_file[0] != '\0' && !url->scheme->uses_tls &&
+           !url->scheme->names_plain_text;
+}
+
 static const char *take_credentials(struct network_store *store,
                                     const struct henge_store_credentials *credentials) {
     if (credentials == NULL) {
@@ -123,6 +142,10 @@ static const char *take_credentials(struct network_store *store,
     if (!store->url.scheme->uses_tls &&
         (store->tls.of[TLS_CA][0] != '\0' || store->tls.of[TLS_CERT][0] != '\0')) {
         return "the store has a ca_file or cert_file, but its URL does not use TLS; use etcds://";
+    }
+    if (would_leak_password(store)) {
+        return "etcd:// would send the store's password over the network unencrypted; use "
+               "etcds://, or http://HOST:PORT if something else encrypts the connection";
     }
     return NULL;
 }

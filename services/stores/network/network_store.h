@@ -18,6 +18,7 @@ enum {
 struct store_scheme {
     const char *prefix, *default_port;
     bool uses_tls;
+    bool names_plain_text;                 /* the user has chosen to do without TLS */
     const struct store_protocol *protocol; /* NULL in a build without network stores */
 };
 

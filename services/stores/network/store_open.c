@@ -15,7 +15,7 @@
 static const struct store_scheme schemes[] = {
     {"etcd://", ":2379", .protocol = PROTOCOL(etcd)},
     {"etcds://", ":2379", .uses_tls = true, .protocol = PROTOCOL(etcd)},
-    {"http://", ":80", .protocol = PROTOCOL(etcd)},
+    {"http://", ":80", .names_plain_text = true, .protocol = PROTOCOL(etcd)},
     {"https://", ":443", .uses_tls = true, .protocol = PROTOCOL(etcd)},
     {"kubernetes://", ":443", .uses_tls = true, .protocol = PROTOCOL(kubernetes)}};
 
