@@ -64,11 +64,18 @@ const char *seed_list_next(struct seed_list *list, const char **error_out) {
     const bool may_be_comment = list->follows_semicolon;
     const size_t blanks = strspn(end, " \t");
     list->follows_semicolon |= blanks > 0 && end[blanks] == ';';
+    const bool may_continue_path = list->follows_path;
+    const bool ends_in_blank = blanks > 0 && strchr(separators, end[blanks]) == NULL;
     list->rest = end + (*end != '\0');
     *end = '\0';
+    list->follows_path = ends_in_blank && strstr(item, ":/") != NULL && config_is_seed_source(item);
     *error_out = may_be_comment && is_plain_word(item)
                      ? "start a comment with '#', not ';', or separate host names with commas"
                      : config_seed_error(item);
+    if (*error_out != NULL && may_continue_path) {
+        *error_out = "not a seed. A blank ends the path of file: or exec:, so use a path without "
+                     "blanks, and a script for arguments";
+    }
     return item;
 }
 

@@ -8,6 +8,7 @@
 struct seed_list {
     char *rest;
     bool follows_semicolon; /* a blank and a semicolon have been passed */
+    bool follows_path;      /* only blanks lie between a file: or exec: seed and the next item */
 };
 
 /* Seeds are separated by blanks, commas or semicolons. They may be quoted, and the list may be in
