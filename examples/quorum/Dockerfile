@@ -25,4 +25,6 @@ RUN apt-get update && \
 COPY --from=build /out/ /usr/local/
 RUN ldconfig
 USER 7946:7946
+# The store listens on all addresses, and refuses an empty token, so it does not start until one is set.
+ENV STORE_TOKEN=
 CMD ["quorum-store", "0.0.0.0:8000"]

@@ -21,6 +21,7 @@ struct http_request {
     char line[LINE_BYTES];
     const char *method; /* this and the key point into `line` */
     struct slice key;
+    char token[LINE_BYTES];
     char body[VALUE_BYTES_MAX];
     size_t body_size;
 };
@@ -57,6 +58,7 @@ static const char *read_body(FILE *input, struct http_request *request) {
     char header[LINE_BYTES];
     bool has_length = false;
     request->body_size = 0;
+    request->token[0] = '\0';
     while (read_line(input, header)) {
         if (header[strspn(header, "\r")] == '\n') {
             if (!has_length && strcmp(request->method, "PUT") == 0) {
@@ -64,6 +66,9 @@ static const char *read_body(FILE *input, struct http_request *request) {
             }
             const bool is_whole = read_bytes(input, request->body, request->body_size);
             return is_whole ? NULL : "the body is shorter than Content-Length\n";
+        }
+        if (has_name(header, "Authorization:")) {
+            sscanf(strchr(header, ':') + 1, "%*s %4095s", request->token);
         }
         if (has_name(header, "Content-Length:")) {
             const char *number = strchr(header, ':') + 1;
@@ -95,6 +100,19 @@ static const char *read_request(FILE *input, struct http_request *request) {
         return "a key must have 1 to 255 bytes\n";
     }
     return read_body(input, request);
+}
+
+/* The time that this takes does not reveal how much of a guess is right. */
+static bool is_authorized(const char *token, const char *given) {
+    if (token == NULL) {
+        return true;
+    }
+    const size_t size = strlen(token);
+    unsigned difference = strlen(given) != size;
+    for (size_t i = 0; given[i] != '\0'; i++) {
+        difference |= (unsigned char)(given[i] ^ token[i % size]);
+    }
+    return difference == 0;
 }
 
 /* --- Responding --- */
@@ -141,6 +159,9 @@ static void serve(struct worker *worker, int client, FILE *input) {
     const char *problem = read_request(input, &request);
     if (problem != NULL) {
         respond(client, "400 Bad Request", text(problem));
+    } else if (!is_authorized(worker->store->token, request.token)) {
+        respond(client, "401 Unauthorized\r\nWWW-Authenticate: Bearer",
+                text("send the header 'Authorization: Bearer TOKEN', with the store's token\n"));
     } else if (strcmp(request.method, "GET") == 0) {
         serve_read(worker, client, (struct record){.key = request.key});
     } else if (strcmp(request.method, "PUT") == 0) {

@@ -3,10 +3,12 @@
 #
 #     henge keygen cluster.key
 #     kubectl create secret generic store --from-file=cluster.key
+#     kubectl create secret generic store-clients --from-literal=token=$(openssl rand -hex 32)
 #     kubectl apply -f examples/quorum/kubernetes.yaml
 #     kubectl exec store-0 -- henge wait --alive 5 --stable --ring-ready
 #
-# Clients then use http://store:8000/KEY. README.md explains when a pod is ready, and how to update and scale the cluster.
+# Clients then use http://store:8000/KEY, with the header "Authorization: Bearer TOKEN".
+# README.md explains when a pod is ready, and how to update and scale the cluster.
 apiVersion: v1
 kind: Service
 metadata: {name: store}
@@ -39,7 +41,6 @@ metadata: {name: store}
 spec:
   serviceName: store-members
   replicas: 5
-  minReadySeconds: 5 # lets all members see a restarted pod before the next one stops
   podManagementPolicy: Parallel # after a restart of all, no pod is ready until most of them run
   selector: {matchLabels: {app: store}}
   template:
@@ -70,8 +71,11 @@ spec:
             - {name: HENGE_DATA_DIR, value: /var/lib/henge}
             - {name: HENGE_CONTROL, value: /var/lib/henge/control.sock}
             - {name: HENGE_HTTP, value: "0.0.0.0:7980"}
-          lifecycle: # keeps serving until the service has stopped sending clients here
-            preStop: {exec: {command: [sleep, "3"]}}
+            - {name: STORE_TOKEN, valueFrom: {secretKeyRef: {name: store-clients, key: token}}}
+          # Keeps serving until the service sends no more clients here and, in a rolling update, until all members
+          # have seen the previous pod. minReadySeconds cannot do that, because Kubernetes 1.33 ignores it with Parallel.
+          lifecycle:
+            preStop: {exec: {command: [sleep, "5"]}}
           readinessProbe: # see check_ready in admin.c
             httpGet: {path: /readyz, port: 7980}
             periodSeconds: 2

@@ -44,6 +44,14 @@ static unsigned repair_interval_ms(void) {
     return (unsigned)seconds * 1000;
 }
 
+static const char *client_token(void) {
+    const char *token = getenv("STORE_TOKEN");
+    if (token != NULL && (token[0] == '\0' || strpbrk(token, " \t\r\n") != NULL)) {
+        errx(EXIT_USAGE, "set STORE_TOKEN to one word, such as that of 'openssl rand -hex 32'");
+    }
+    return token;
+}
+
 /* --- Threads --- */
 
 struct job {
@@ -154,7 +162,9 @@ int main(int argc, char **argv) {
     const struct henge_log log = {
         .size_bytes = sizeof(log), .level = HENGE_LOG_INFO, .write = henge_log_to_stderr};
     struct henge_config config;
-    struct store store = {.repair_interval_ms = repair_interval_ms(), .is_restored = is_restored};
+    struct store store = {.repair_interval_ms = repair_interval_ms(),
+                          .token = client_token(),
+                          .is_restored = is_restored};
     load_config(&config);
     store.node = open_node(&config, &log);
     disk_open(&store.disk, config.data_dir);

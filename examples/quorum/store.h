@@ -22,6 +22,7 @@ struct store {
     struct henge_transfers *transfers; /* the mover polls it, and other threads only query it */
     struct disk disk;
     int listener;
+    const char *token; /* that clients must present, or NULL */
     unsigned repair_interval_ms;
     bool is_restored; /* the operator has declared that the disk is outdated, and must be merged */
 

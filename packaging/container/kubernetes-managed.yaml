@@ -114,6 +114,10 @@ spec:
           # A partitioned pod must use up the disruption budget.
           readinessProbe: {httpGet: {path: "/readyz?include=no_majority", port: 7980}, periodSeconds: 2}
           livenessProbe: {httpGet: {path: /healthz, port: 7980}, timeoutSeconds: 3}
+          # A rolling update stops this pod as soon as the previous one is ready, so first let all routes
+          # use that one. minReadySeconds cannot do this, because Kubernetes 1.33 ignores it with Parallel.
+          lifecycle:
+            preStop: {exec: {command: [sleep, "5"]}}
           resources: {requests: {cpu: 20m, memory: 48Mi}, limits: {memory: 128Mi}}
           securityContext:
             {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}

@@ -3,12 +3,13 @@
 #
 #     henge keygen cluster.key
 #     kubectl create secret generic henge --from-file=cluster.key
+#     kubectl create secret generic henge-redis --from-literal=password=$(openssl rand -hex 32)
 #     kubectl create configmap henge-settings --from-literal=HENGE_LABEL=$(cat /proc/sys/kernel/random/uuid)
 #     kubectl apply -f packaging/container/kubernetes-sidecar.yaml
 #     kubectl exec henge-0 -- henge wait --alive 6 --serving
 #
-# henge tells clients which servers own a key and are up. It does not copy their data. The server has no
-# password, so limit access to it with a NetworkPolicy, or add one to both `server` and `check`.
+# henge tells clients which servers own a key and are up. It does not copy their data. Clients take the
+# server's password from the Secret henge-redis.
 apiVersion: v1
 kind: Service
 metadata: {name: henge}
@@ -34,8 +35,7 @@ metadata: {name: henge}
 spec:
   serviceName: henge
   replicas: 6
-  minReadySeconds: 5 # lets all routes use a restarted pod before the next one stops
-  podManagementPolicy: Parallel
+  podManagementPolicy: Parallel # after a restart of all, no pod is ready until most of them run
   selector: {matchLabels: {app: henge}}
   template:
     metadata: {labels: {app: henge}}
@@ -95,6 +95,10 @@ spec:
           livenessProbe:
             httpGet: {path: /healthz, port: 7980}
             timeoutSeconds: 3
+          # A rolling update stops this pod as soon as the previous one is ready, so first let all routes
+          # use that one. minReadySeconds cannot do this, because Kubernetes 1.33 ignores it with Parallel.
+          lifecycle:
+            preStop: {exec: {command: [sleep, "5"]}}
           resources: # no CPU limit, because a throttled node answers probes late
             requests: {cpu: 20m, memory: 32Mi}
             limits: {memory: 128Mi}
@@ -108,10 +112,12 @@ spec:
         - name: server
           image: redis:7
           imagePullPolicy: IfNotPresent
-          command: [redis-server, --dir, /data, --appendonly, "yes", --protected-mode, "no"]
+          command: # protected mode keeps the server closed even if the password is empty
+            [redis-server, --dir, /data, --appendonly, "yes", --protected-mode, "yes", --requirepass, $(PASSWORD)]
+          env: [{name: PASSWORD, valueFrom: {secretKeyRef: {name: henge-redis, key: password}}}]
           ports: [{name: redis, containerPort: 6379}]
-          lifecycle: # all containers are signaled together, so keep answering until routes skip this pod
-            preStop: {exec: {command: [sleep, "5"]}}
+          lifecycle: # all containers stop together, so outlast henged's pause, and answer until routes skip this pod
+            preStop: {exec: {command: [sleep, "10"]}}
           securityContext:
             runAsUser: 999 # the image's own user; fsGroup lets it write to its volume
             allowPrivilegeEscalation: false
@@ -128,12 +134,15 @@ spec:
             - -c
             - |
               trap exit TERM
-              ping='exec 3<>/dev/tcp/127.0.0.1/6379 && printf "PING\r\n" >&3 && read -r reply <&3 && [[ $reply = +PONG* ]]'
+              ping='exec 3<>/dev/tcp/127.0.0.1/6379 &&
+                printf "*2\r\n\$4\r\nAUTH\r\n\$%d\r\n%s\r\nPING\r\n" ${#PASSWORD} "$PASSWORD" >&3 &&
+                read -r reply <&3 && read -r reply <&3 && [[ $reply = +PONG* ]]'
               while :; do
                 timeout 3 bash -c "$ping" 2>/dev/null && result=pass || result=fail
                 henge report-check "$result" --ttl 15 >/dev/null
                 sleep 2 & wait
               done
+          env: [{name: PASSWORD, valueFrom: {secretKeyRef: {name: henge-redis, key: password}}}]
           resources: {requests: {cpu: 10m, memory: 16Mi}}
           securityContext:
             runAsUser: 7946

@@ -49,8 +49,7 @@ metadata: {name: henge}
 spec:
   serviceName: henge
   replicas: 6
-  minReadySeconds: 5 # lets all routes use a restarted pod before the next one stops
-  podManagementPolicy: Parallel
+  podManagementPolicy: Parallel # after a restart of all, no pod is ready until most of them run
   selector: {matchLabels: {app: henge}}
   template:
     metadata: {labels: {app: henge}}
@@ -110,6 +109,10 @@ spec:
           livenessProbe:
             httpGet: {path: /healthz, port: 7980}
             timeoutSeconds: 3
+          # A rolling update stops this pod as soon as the previous one is ready, so first let all routes
+          # use that one. minReadySeconds cannot do this, because Kubernetes 1.33 ignores it with Parallel.
+          lifecycle:
+            preStop: {exec: {command: [sleep, "5"]}}
           resources: # no CPU limit, because a throttled node answers probes late
             requests: {cpu: 20m, memory: 32Mi}
             limits: {memory: 128Mi}

@@ -63,8 +63,10 @@ spec:
             httpGet: {path: /healthz, port: 7980}
             timeoutSeconds: 3
           lifecycle:
-            preStop: # let the drain propagate before SIGTERM makes the node leave
-              exec: {command: [sh, -c, "henge drain && henge wait --stable --timeout 15"]}
+            # In a rolling update, first let all routes use the previous pod. Then let the drain propagate
+            # before SIGTERM makes the node leave.
+            preStop:
+              exec: {command: [sh, -c, "sleep 5 && henge drain && henge wait --stable --timeout 15"]}
             postStart: # cancel the drain, which persists across restarts
               exec: {command: [sh, -c, "for try in $(seq 30); do henge activate && exit; sleep 1; done; exit 1"]}
           resources: # no CPU limit, because a throttled node answers probes late

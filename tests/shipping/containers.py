@@ -7,6 +7,8 @@ import json
 import os
 import re
 import sys
+from contextlib import closing
+from http.client import HTTPConnection
 from pathlib import Path
 
 import yaml
@@ -16,7 +18,7 @@ from harness import ROOT  # noqa: E402
 from harness.namespaces import enter_bridged_network  # noqa: E402
 from harness.resp import Client  # noqa: E402
 from harness.skipping import require_programs  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from harness.waiting import PATIENCE_S, until  # noqa: E402
 from harness.web import get  # noqa: E402
 from engines import Buildah, Replay, output  # noqa: E402
 from manifests import compose_up, kubernetes_apply, kubernetes_pods  # noqa: E402
@@ -163,9 +165,13 @@ def kubernetes_storage(project, path):
 
 
 def kubernetes_sidecar(project, path):
-    """A pod is ready only while its server answers."""
+    """A pod is ready only while its server answers, and that needs a password."""
     create_key(project, "henge")
     pod = kubernetes_apply(project, path)["henge-0"]
+    with Client(6379, pod.host) as client:
+        assert client("incr", "visits").startswith("-NOAUTH")
+        assert client("auth", "henge-redis.password") == "OK"
+        assert client("incr", "visits") == 1
     probe = pod.spec["readinessProbe"]
     pod.running["server"].terminate()
     until(lambda: get(pod.host, 7980, probe["httpGet"]["path"])[0] != 503 and "still ready")
@@ -174,16 +180,36 @@ def kubernetes_sidecar(project, path):
 
 
 def kubernetes_quorum(project, path):
-    """A pod serves keys, and is unready without a majority."""
+    """A pod serves keys to clients with the token, and is unready without a majority."""
+    def status(method, token):
+        with closing(HTTPConnection(first.host, 8000, PATIENCE_S)) as connection:
+            connection.request(method, "/key",
+                               headers={"Authorization": f"Bearer {token}"} if token else {})
+            return connection.getresponse().status
+
+    fails(Container(project, "quorum-store", "open"), 2, "set STORE_TOKEN")
     create_key(project, "store")
     pods = kubernetes_apply(project, path)
     check_cluster(path, pods, "store-", 5)
     first = pods["store-0"]
-    until(lambda: (reply := get(first.host, 8000, "/key")) != (404, "no such key\n") and reply)
+    token = first.environment["STORE_TOKEN"]
+    for wrong in None, token[:-1], token * 2, token.upper():
+        assert {status(method, wrong) for method in ("GET", "PUT", "DELETE")} == {401}, wrong
+    until(lambda: (code := status("GET", token)) != 404 and code)
     for name in ("store-1", "store-2"):
         pods[name].close()
     probe = first.spec["readinessProbe"]["httpGet"]
     until(lambda: get(first.host, probe["port"], probe["path"])[0] != 503 and "still ready")
+
+
+def check_rollout_pause(path):
+    """Kubernetes 1.33 ignores minReadySeconds if pods start in parallel, as they have to."""
+    for item in yaml.safe_load_all(path.read_text()):
+        if item["kind"] == "StatefulSet":
+            spec = item["spec"]
+            assert spec["podManagementPolicy"] == "Parallel" and "minReadySeconds" not in spec, path
+            hook = spec["template"]["spec"]["containers"][0]["lifecycle"]["preStop"]
+            assert "sleep 5" in " ".join(hook["exec"]["command"]), path
 
 
 def zone_of(pod):
@@ -239,6 +265,9 @@ def main():
     build = None if sys.argv[1] == "--buildah" else os.path.realpath(sys.argv[1])
     require_programs("redis-cli", "redis-server",
                      *(["dpkg", "etcd"] if build else ["buildah"]))
+    for directory in DAEMON, DEPLOY, QUORUM:
+        for path in directory.glob("kubernetes*.yaml"):
+            check_rollout_pause(path)
     os.umask(0o022)
     enter_bridged_network()
     engine = replay(build) if build else Buildah()

@@ -36,6 +36,13 @@ def compose_up(project, path):
     return {name: container.start() for name, container in containers.items()}
 
 
+def secret_of(variable):
+    """The value of a variable that comes from a Secret, which a pod must not start without."""
+    reference = variable["valueFrom"]["secretKeyRef"]
+    assert not reference.get("optional"), reference
+    return f"{reference['name']}.{reference['key']}"
+
+
 class Pod(Container):
     def __init__(self, project, workload, index, services):
         name, template = f"{workload['metadata']['name']}-{index}", workload["spec"]["template"]
@@ -57,7 +64,8 @@ class Pod(Container):
         fields = {"metadata.name": name, "status.podIP": self.host, "spec.nodeName": f"node{index}",
                   "metadata.labels['topology.kubernetes.io/zone']": "abc"[index % 3]}
         for each in self.spec.get("env", []):
-            value = each.get("value") or fields[each["valueFrom"]["fieldRef"]["fieldPath"]]
+            field = each.get("valueFrom", {}).get("fieldRef")
+            value = fields[field["fieldPath"]] if field else each.get("value") or secret_of(each)
             # tests/stores/test_kubernetes.py covers the ConfigMap, with a real API server.
             self.environment[each["name"]] = value.replace("kubernetes:///", "file:///mnt/")
 
@@ -76,8 +84,11 @@ class Pod(Container):
         machine's program of that name, as its user and with a new directory for its volume."""
         spec = self.others[name]
         words = spec["command"]
+        secrets = {each["name"]: secret_of(each) for each in spec.get("env", [])}
+        for variable, value in secrets.items():
+            words = [word.replace(f"$({variable})", value) for word in words]
         if spec["image"] == self.spec["image"]:
-            command = self.command(words)
+            command = self.command(["env", *map("=".join, secrets.items()), *words])
         else:
             mount, = spec["volumeMounts"]
             directory = new_directory()

@@ -98,7 +98,6 @@ spec:
   replicas: 6 # the same number in each zone
   podManagementPolicy: Parallel # no member can become ready alone
   updateStrategy: {type: RollingUpdate} # one at a time, once the previous one is ready
-  minReadySeconds: 5
   selector: {matchLabels: {app: kv}}
   template:
     metadata: {labels: {app: kv}}
@@ -176,6 +175,10 @@ spec:
             httpGet: {path: "/readyz?include=no_majority", port: http}
             periodSeconds: 2
             timeoutSeconds: 3
+          # A rolling update stops this pod as soon as the previous one is ready, so first let all members
+          # see that one. minReadySeconds cannot do this, because Kubernetes 1.33 ignores it with Parallel.
+          lifecycle:
+            preStop: {exec: {command: [sleep, "5"]}}
           # Allows ten minutes to replay the log.
           startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 2, failureThreshold: 300}
           livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 3, failureThreshold: 6}
