@@ -3,7 +3,7 @@ henge_room(runtime
     SOURCES
         api/conditions_api.c api/health.c api/installed_ring.c api/keys.c api/members.c
         api/memory_bound.c api/node.c api/node_calls.c api/node_check.c api/node_join.c
-        api/node_maintain.c api/reader.c api/reconfigure.c api/runtime.c api/runtime_parts.c
+        api/node_maintain.c api/reader.c api/reconfigure.c api/departure.c api/runtime.c api/runtime_parts.c
         api/ffi.c api/primary.c api/stop_check.c
         api/routing.c api/runtime_tables.c api/socket_address.c api/watchdog.c
         metrics/metric_table.c metrics/prometheus.c metrics/stats.c

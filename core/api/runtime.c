@@ -12,6 +12,7 @@
 #include "core/config/config.h"
 #include "core/runtime/view_holders.h"
 #include "core/roles/gossip_role.h"
+#include "core/api/departure.h"
 #include "core/api/node_internal.h"
 #include "core/api/node_maintain.h"
 #include "core/runtime/registry.h"
@@ -23,13 +24,6 @@
 #include <unistd.h>
 
 static void warn_of_config(const struct henge_runtime *runtime) {
-    unsigned mode;
-    if (config_is_key_exposed(&runtime->config, &mode)) {
-        log_write(&runtime->log, HENGE_LOG_WARN,
-                  "key_file: \"%s\" is accessible to every user on this host (mode %o); restrict "
-                  "it with chmod 600",
-                  runtime->config.key_file, mode);
-    }
     const char *foreign = config_find_not_utf8(&runtime->config);
     if (foreign != NULL) {
         log_write(&runtime->log, HENGE_LOG_WARN,
@@ -50,6 +44,9 @@ enum henge_status henge_runtime_create(const struct henge_config *config,
     enum henge_status status = henge_config_validate(config, reason, capacity);
     if (status != HENGE_OK) {
         return status;
+    }
+    if (!config_check_key_file(config, reason, capacity)) {
+        return HENGE_INVALID;
     }
     struct henge_runtime *runtime = runtime_allocate(config, options);
     if (runtime == NULL) {
@@ -299,9 +296,8 @@ void henge_close(struct henge_node *node, unsigned leave_timeout_ms) {
     struct henge_runtime *runtime = node->runtime;
     node_exit(node);
     require_owner(runtime, "henge_close"); /* before the leave, which would wait for the owner */
-    if (leave_timeout_ms > 0 && !atomic_load_explicit(&node->is_restarting, memory_order_relaxed)) {
-        enum henge_status status = henge_node_leave(node, leave_timeout_ms);
-        (void)status; /* if no member heard the leave, it is detected as a failure */
+    if (leave_timeout_ms > 0) {
+        node_depart(node, leave_timeout_ms);
     }
     henge_node_destroy(node);
     henge_runtime_destroy(runtime);

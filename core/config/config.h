@@ -29,10 +29,10 @@ bool config_is_seed_source(const char *seed);
 /* Copies a seed, adding the default port if it is an address without one. */
 void config_seed_canonical(const char *seed, char text_out[HENGE_ENDPOINT_BYTES]);
 
-/* These two checks only cause warnings. The first
- * returns the key of a setting that is not valid UTF-8, or NULL. The second returns whether all
- * users can read or write the key file. */
+/* Returns the key of a setting that is not valid UTF-8, or NULL. That only causes a warning. */
 const char *config_find_not_utf8(const struct henge_config *config);
-bool config_is_key_exposed(const struct henge_config *config, unsigned *mode_out);
+/* Returns false, with the reason, if all users can read or write the key file. */
+bool config_check_key_file(const struct henge_config *config, char *reason_out,
+                           size_t reason_bytes);
 
 #endif

@@ -72,11 +72,20 @@ bool key_file_load(struct henge_config *config, struct report *report) {
     return is_good;
 }
 
-bool config_is_key_exposed(const struct henge_config *config, unsigned *mode_out) {
+bool config_check_key_file(const struct henge_config *config, char *reason_out,
+                           size_t reason_bytes) {
     struct stat file;
-    if (config->key_file[0] == '\0' || stat(config->key_file, &file) != 0) {
-        return false;
+    /* The mode of a file without a name, such as a memfd, grants nothing. */
+    if (config->key_file[0] == '\0' || stat(config->key_file, &file) != 0 || file.st_nlink == 0 ||
+        (file.st_mode & (S_IROTH | S_IWOTH)) == 0) {
+        return true;
     }
-    *mode_out = file.st_mode & 0777;
-    return (file.st_mode & (S_IROTH | S_IWOTH)) != 0;
+    struct report report;
+    report_init(&report, reason_out, reason_bytes);
+    report_add(&report,
+               "key_file: \"%s\" is accessible to every user on this host (mode %o), and the key "
+               "gives full access to the cluster; run chmod o-rw on it. For a Kubernetes Secret, "
+               "set defaultMode: 0440 and the pod's fsGroup",
+               quote(config->key_file).text, file.st_mode & 0777);
+    return false;
 }

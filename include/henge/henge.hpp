@@ -153,8 +153,8 @@ class runtime {
 
 } // namespace detail
 
-/* A cluster node. The destructor leaves the cluster, unless prepare_restart was called. Destroy the
- * node's readers first. */
+/* A cluster node. The destructor leaves the cluster, unless it is to keep its keys: see
+ * henge_close. Destroy the node's readers first. */
 class node {
   public:
     /* A join timeout does not throw: the node keeps retrying in the background. */

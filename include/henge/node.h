@@ -270,10 +270,10 @@ henge_open(const struct henge_config *config, const struct henge_runtime_options
            unsigned join_timeout_ms, struct henge_node **node_out, char *reason_out,
            size_t reason_bytes);
 
-/* Leaves the cluster, then stops and frees a node created by henge_open along with its runtime.
- * Waits at most leave_timeout_ms for the leave. With 0, or after henge_node_prepare_restart, the
- * node does not leave, and the cluster sees a crash. Calls in progress on other threads are
- * terminated, and those threads must not start new ones. [may block] */
+/* Leaves the cluster within leave_timeout_ms, then frees the node and its runtime, which must have
+ * no other node. With `ring.policy = storage`, a node whose keys would move calls
+ * henge_node_prepare_restart instead, unless it is draining. With 0, or after that call, no node
+ * leaves. Other threads' calls are terminated, and they must not start new ones. [may block] */
 HENGE_PUBLIC void henge_close(struct henge_node *node, unsigned leave_timeout_ms);
 
 #ifdef __cplusplus

@@ -48,7 +48,7 @@ class Explain(DaemonTest):
     def test_a_dead_member_that_the_storage_policy_keeps_beyond_the_delay(self):
         for name in "n1", "n2", "n3":
             self.start(name, "--ring-policy", "storage", "--ring-removal-delay-ms", "100",
-                       "--suspicion-tolerance-ms", "0")
+                       "--suspicion-tolerance-ms", "0", "--data-dir", self.work)
         self.owners(3)
         self.daemons["n3"].kill()
         self.expect("explain n3", "still owns", "withholding removals", "henge evict --dead",

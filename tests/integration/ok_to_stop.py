@@ -38,7 +38,7 @@ class OkToStopTest(DaemonTest):
 
     def test_gossip_mode(self):
         for name in ("n1", "n2", "n3"):
-            self.start(name, "--ring-policy", "storage")
+            self.start(name, "--ring-policy", "storage", "--data-dir", self.work)
         self.assertRegex(self.safe("n3"), r"^SAFE .*its majority\nstopping +n3\n$")
         self.assertEqual(self.check("n2", "n3").returncode, 3)
         self.assertEqual(self.check("n4").returncode, 1)

@@ -89,7 +89,8 @@ class RollingRestart(DaemonTest):
 class Stopping(DaemonTest):
     def setUp(self):
         super().setUp()
-        self.start("observer", *STORAGE)
+        self.storage = (*STORAGE, "--data-dir", self.work)
+        self.start("observer", *self.storage)
 
     def member(self, name):
         members = self.request("observer", verb="members")["members"]
@@ -112,32 +113,54 @@ class Stopping(DaemonTest):
 
     def test_an_owner_stays_and_serves_after_its_restart(self):
         for number in (signal.SIGTERM, signal.SIGINT):
-            self.join("owner", *STORAGE, "--data-dir", self.work)
+            self.join("owner", *self.storage)
             self.stop("owner", "kept", number)
 
     def test_a_reload_changes_how_it_stops(self):
         Path(self.path("conf")).write_text("")
-        self.join("owner", "--config", self.path("conf"))
+        self.join("owner", "--config", self.path("conf"), "--data-dir", self.work)
         Path(self.path("conf")).write_text("ring.policy = storage\n")
         self.henge("owner", "reload")
         self.stop("owner", "kept")
+
+    def test_an_owner_needs_a_data_dir(self):
+        refused = subprocess.run(self.command_line("owner", *STORAGE), capture_output=True,
+                                 text=True, timeout=60)
+        self.assertEqual(refused.returncode, 2)
+        self.assertIn("data_dir: required", refused.stderr)
+        Path(self.path("conf")).write_text("")
+        self.join("owner", "--config", self.path("conf"))
+        Path(self.path("conf")).write_text(f"ring.policy = storage\ndata_dir = {self.work}\n")
+        self.assertIn("data_dir: required", henge("-s", self.path("owner.sock"), "reload").stderr)
 
     def test_the_others_leave(self):
         self.join("cache")
         self.stop("cache", "LEFT")
         self.join("router", *STORAGE, "--weight", "0")
         self.stop("router", "LEFT")
-        self.join("draining", *STORAGE)
+        self.join("draining", *self.storage)
         self.henge("draining", "drain")
         self.stop("draining", "LEFT")
 
     def test_a_member_of_an_installed_ring_leaves(self):
-        self.join("owner", *STORAGE)
+        self.join("owner", *self.storage)
         with Node(name="installer", bind="127.0.0.1:0", insecure=True, preset="local",
                   join=self.json("observer", "info")["address"]) as node:
             node.install_ring(1, [RingMember("owner")])
             self.until("the ring", lambda: self.json("owner", "ring")["installed_version"] == 1)
         self.stop("owner", "LEFT")
+
+    def test_an_application_leaves_only_on_purpose(self):
+        address = self.json("observer", "info")["address"]
+        for name, step in ("closed", None), ("drained", Node.drain), ("departed", Node.leave):
+            with Node(name=name, bind="127.0.0.1:0", insecure=True, preset="local",
+                      ring_policy="storage", join=address) as node:
+                self.until(f"{name} to join", lambda: self.member(name).get("status") == "ALIVE")
+                if step:
+                    step(node)
+            self.until(f"{name} to be gone",
+                       lambda: self.member(name)["status"] in ("DEAD", "LEFT"))
+            self.assertEqual(self.member(name)["status"], "LEFT" if step else "DEAD")
 
     def test_python_stops_without_leaving(self):
         with Node(name="python", bind="127.0.0.1:0", insecure=True, preset="local",

@@ -63,6 +63,14 @@ static bool assemble(struct admin_options *options, const struct admin_options *
         henge_config_validate(config, reason, sizeof(reason)) != HENGE_OK) {
         loader_complain(&loader, "", reason);
     }
+    const char *data_dir = (before != NULL ? before : options)->config.data_dir; /* in force */
+    if (config->ring_policy == HENGE_RING_POLICY_STORAGE && config->weight > 0 &&
+        data_dir[0] == '\0') {
+        loader_complain(&loader, "",
+                        "data_dir: required with ring.policy = storage, because servers that "
+                        "restart together would forget the others, and give their keys away; set "
+                        "it to a persistent directory, and restart henged");
+    }
     if (config->threads == 0) {
         loader_complain(
             &loader, "",

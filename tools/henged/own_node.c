@@ -66,61 +66,12 @@ int own_node_open(struct own_node *own) {
     return status == HENGE_OK ? DAEMON_GO_ON : startup_failed(what, status, "");
 }
 
-/* With the storage policy, a restart is not a departure. A member without a weight has no keys to
- * keep, and an installed or managed ring keeps a member's keys even if it leaves. */
-static bool keeps_its_keys(const struct own_node *own) {
-    const struct henge_view *view;
-    struct henge_member self;
-    if (own->admin.options->config.ring_policy != HENGE_RING_POLICY_STORAGE) {
-        return false;
-    }
-    henge_reader_begin(own->admin.reader, &view);
-    const bool keeps = henge_view_epoch(view) == 0 && henge_view_installed_version(view) == 0 &&
-                       henge_members_by_slot(view, henge_view_self(view), &self) == HENGE_OK &&
-                       self.status != HENGE_LEFT && self.ring_state != HENGE_RING_DRAINING &&
-                       (self.weight > 0 || henge_member_is_reduced(&self));
-    henge_reader_end(own->admin.reader);
-    return keeps;
-}
-
-static void prepare_restart(struct henge_node *node) {
-    const enum henge_status status = henge_node_prepare_restart(node, STOP_WAIT_MS);
-    if (status != HENGE_OK) {
-        admin_log(HENGE_LOG_WARN, "some members may still route requests to this one: %s",
-                  henge_status_text(status));
-    }
-    admin_log(HENGE_LOG_INFO,
-              "stopped without leaving, so this member keeps its keys for ring.removal_delay_ms; "
-              "if it will not return, run 'henge evict %s' on another member",
-              henge_node_name(node));
-}
-
-static void leave(struct henge_node *node) {
-    const enum henge_status status = henge_node_leave(node, STOP_WAIT_MS);
-    if (status == HENGE_OK) {
-        admin_log(HENGE_LOG_INFO, "left the cluster");
-    } else if (status == HENGE_TIMEOUT) {
-        admin_log(HENGE_LOG_WARN, "left the cluster, but no member acknowledged it; the others "
-                                  "may treat this as a crash");
-    } else {
-        admin_log(HENGE_LOG_WARN, "cannot leave the cluster: %s", henge_status_text(status));
-    }
-}
-
 void own_node_close(struct own_node *own, bool is_graceful) {
     const bool has_left = admin_stop(&own->admin);
-    if (own->node != NULL && is_graceful) {
-        if (keeps_its_keys(own)) {
-            prepare_restart(own->node);
-        } else if (!has_left) {
-            leave(own->node);
-        }
-    }
     admin_detach(&own->admin);
     if (own->node != NULL) {
-        henge_node_destroy(own->node);
-    }
-    if (own->runtime != NULL) {
+        henge_close(own->node, is_graceful && !has_left ? STOP_WAIT_MS : 0);
+    } else if (own->runtime != NULL) {
         henge_runtime_destroy(own->runtime);
     }
 }

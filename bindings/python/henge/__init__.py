@@ -412,8 +412,8 @@ class Node(Lookups):
         return status == OK
 
     def close(self, leave_timeout=1.0):
-        """Leaves the cluster, except after `prepare_restart`, and frees the node. If calls are in
-        progress, the last of them does so.
+        """Leaves the cluster, except after `prepare_restart` or if the storage policy lets the node keep
+        its keys, and frees the node. If calls are in progress, the last of them does so.
 
         In a forked child, which closes the inherited sockets automatically, this does not affect
         the parent's node.

@@ -138,7 +138,7 @@ impl Config {
 }
 
 /// A member of the cluster in this process. It leaves when it is dropped, except after
-/// [`Node::prepare_restart`].
+/// [`Node::prepare_restart`], or if `ring.policy = storage` lets it keep its keys.
 pub struct Node(*mut henge_node, Option<logging::Log>);
 
 // SAFETY: any thread may call the functions of a node (henge/node.h). Only `drop` uses the log.

@@ -1,5 +1,5 @@
-/* What a runtime accepts with a warning: a key file that others can read, text that is not UTF-8.
- * And that the key does not stay in freed memory. */
+/* A runtime refuses a key file that others can read, and warns of text that is not UTF-8.
+ * The key does not stay in freed memory. */
 #include "henge/henge.h"
 #include "tests/support/hooked_allocator.h"
 #include "tests/support/nodes.h"
@@ -14,31 +14,30 @@ static char warning[512];
 
 static void keep_warning(void *context, enum henge_log_level level, const char *line) {
     (void)context;
-    if (level == HENGE_LOG_WARN &&
-        (strstr(line, "key_file") != NULL || strstr(line, "UTF-8") != NULL)) {
+    if (level == HENGE_LOG_WARN && strstr(line, "UTF-8") != NULL) {
         snprintf(warning, sizeof(warning), "%s", line);
     }
 }
 
-/* The warning of a runtime whose key file has these permissions. */
-static const char *warning_of(const char *path, mode_t mode) {
-    const struct henge_log log = {
-        .size_bytes = sizeof(log), .level = HENGE_LOG_WARN, .write = keep_warning};
-    const struct henge_runtime_options options = {.size_bytes = sizeof(options), .log = &log};
+/* Why no runtime can be created if its key file has these permissions, or "". */
+static const char *refusal_of(const char *path, mode_t mode) {
+    static char reason[HENGE_REASON_BYTES];
     struct henge_config config = nodes_config("a", 1);
     struct henge_runtime *runtime = NULL;
-    char reason[HENGE_REASON_BYTES] = "";
-    warning[0] = '\0';
     cr_assert_eq(chmod(path, mode), 0);
     cr_assert_eq(henge_config_set(&config, "key_file", path, reason, sizeof(reason)), HENGE_OK,
                  "%s", reason);
-    cr_assert_eq(henge_runtime_create(&config, &options, &runtime, reason, sizeof(reason)),
-                 HENGE_OK, "%s", reason);
-    henge_runtime_destroy(runtime);
-    return warning;
+    const enum henge_status status =
+        henge_runtime_create(&config, NULL, &runtime, reason, sizeof(reason));
+    if (status == HENGE_OK) {
+        henge_runtime_destroy(runtime);
+        return "";
+    }
+    cr_assert_eq(status, HENGE_INVALID, "%s", reason);
+    return reason;
 }
 
-Test(key_file, a_key_file_that_everybody_can_read_is_logged) {
+Test(key_file, a_key_file_that_everybody_can_read_is_refused) {
     static const char text[] = "key = 000102030405060708090a0b0c0d0e0f"
                                "101112131415161718191a1b1c1d1e1f\n"
                                "ring_salt = a0a1a2a3a4a5a6a7a8a9aaabacadaeaf\n";
@@ -46,10 +45,10 @@ Test(key_file, a_key_file_that_everybody_can_read_is_logged) {
     const int fd = mkstemp(path);
     cr_assert_eq(write(fd, text, sizeof(text) - 1), (ssize_t)sizeof(text) - 1);
     close(fd);
-    cr_expect_str_eq(warning_of(path, 0600), "");
-    cr_expect_str_eq(warning_of(path, 0640), "", "a group may share it");
-    cr_expect_not_null(strstr(warning_of(path, 0644), path), "%s", warning);
-    cr_expect_not_null(strstr(warning, "(mode 644)"), "%s", warning);
+    cr_expect_str_eq(refusal_of(path, 0600), "");
+    cr_expect_str_eq(refusal_of(path, 0640), "", "a group may share it");
+    cr_expect_not_null(strstr(refusal_of(path, 0644), "(mode 644)"));
+    cr_expect_not_null(strstr(refusal_of(path, 0602), "chmod o-rw"));
     unlink(path);
 }
 
