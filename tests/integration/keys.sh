@@ -6,6 +6,8 @@
 henge cluster up -n 5 --dir "$work" -- --preset lan --probe-timeout-min-ms 500 >/dev/null
 cd "$work"
 configured=$(echo ./*key)
+(umask 022 && henge keygen >redirected)
+expect 0 600 stat -c %a redirected
 cp "$configured" old
 keys_of() { henge -s "$work/$1.sock" keys list; }
 install() {

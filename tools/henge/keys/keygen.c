@@ -8,6 +8,7 @@
 #include <henge/keys.h>
 #include <string.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { DRAWS_MAX = 16 };
@@ -115,6 +116,14 @@ static error_t keygen_parse(int key, char *argument, struct argp_state *state) {
     return 0;
 }
 
+/* A shell's redirection normally creates a file that every user can read. */
+static bool restrict_output(void) {
+    struct stat file;
+    return fstat(STDOUT_FILENO, &file) == 0 &&
+           (!S_ISREG(file.st_mode) || (file.st_mode & S_IRWXO) == 0 ||
+            fchmod(STDOUT_FILENO, file.st_mode & S_IRWXU) == 0);
+}
+
 int verb_keygen(int argc, char **argv) {
     static const struct argp_option options[] = {
         {"like", 'l', "OLD", 0, "Reuse the ring salt of key file OLD, as key rotation requires", 0},
@@ -123,10 +132,11 @@ int verb_keygen(int argc, char **argv) {
         .options = options,
         .parser = keygen_parse,
         .args_doc = "[FILE]",
-        .doc = "Generates a key file for 'henged --key-file', containing a cluster key and a "
-               "ring salt. Generate one file per cluster and copy it to every node. FILE must "
-               "not exist, and is created with mode 600. Without FILE, the contents go to "
-               "standard output.",
+        .doc =
+            "Generates a key file for 'henged --key-file', containing a cluster key and a "
+            "ring salt. Generate one file per cluster and copy it to every node. FILE must "
+            "not exist, and is created with mode 600. Without FILE, the contents go to "
+            "standard output, which is likewise restricted if it is a file that all users can read.",
         .children = common_options_child};
     struct keygen_input input = {0};
     struct henge_config old;
@@ -141,7 +151,7 @@ int verb_keygen(int argc, char **argv) {
         return COMMAND_USAGE;
     }
     if (path == NULL) {
-        return keygen_write(stdout, like)
+        return restrict_output() && keygen_write(stdout, like)
                    ? COMMAND_OK
                    : command_fail("cannot write the key: %s", strerror(errno));
     }
