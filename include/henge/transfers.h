@@ -89,9 +89,9 @@ struct henge_transfers_options {
      * its ranges from it once. Set this for a new or in-memory store, especially in a large
      * cluster. If it is not true, the existing keys are neither handed off nor deleted. */
     bool is_empty;
-    /* Do not maintain the metadata pair henge.arrived, unless an older member needs it. Every
-     * member gossips a new value of that pair after every ring change; without it, only the members
-     * whose ranges have changed send an update. Set this unless your own code reads the pair. */
+    /* Do not maintain the metadata pair henge.arrived. Every member gossips a new value of that
+     * pair after every ring change; without it, only the members whose ranges have changed send an
+     * update. Set this unless your own code reads the pair. */
     bool omits_arrived;
     uint8_t padding[6]; /* ignored */
     /* Every acknowledged write is durable on a majority of the key's owners, in the current and in

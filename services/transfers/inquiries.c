@@ -53,7 +53,6 @@ struct tally {
     struct owners owners; /* in the current ring */
     uint32_t sources, complete, pending;
     const struct store_peer *blocker; /* a holder that is down or silent */
-    bool has_legacy;
 };
 
 /* A member outside the ring may hold data or, if it is clear, at least know which members do. */
@@ -100,11 +99,8 @@ static void find_candidates(const struct henge_transfers *transfers, struct inqu
 static void count_candidate(const struct henge_transfers *transfers, struct candidate *candidate,
                             const struct store_peer *peer, bool is_owner, struct tally *tally) {
     const bool has_no_store = !peer->had_store && transfers->now_ns - peer->seen_ns >= STARTING_NS;
-    if (candidate->state != CANDIDATE_ANSWERED && (peer->is_legacy || has_no_store)) {
-        /* It cannot be asked. A member that predates handoffs is trusted with the ranges that it
-         * owns. */
-        const bool is_trusted = peer->is_legacy && is_owner && peer->state != HENGE_RING_JOINING;
-        candidate->flags = ANSWER_STORED | (is_trusted ? ANSWER_COMPLETE : 0);
+    if (candidate->state != CANDIDATE_ANSWERED && has_no_store) {
+        candidate->flags = ANSWER_STORED; /* it cannot be asked */
         candidate->state = CANDIDATE_ANSWERED;
     }
     if (candidate->state != CANDIDATE_ANSWERED) {
@@ -118,7 +114,6 @@ static void count_candidate(const struct henge_transfers *transfers, struct cand
         candidate->flags &=
             (uint8_t) ~(ANSWER_COMPLETE | ANSWER_SHARED); /* see answer in exchange.c */
     }
-    tally->has_legacy |= peer->is_legacy;
     tally->sources += is_owner || (candidate->flags & ANSWER_STORED) != 0;
     tally->complete += (candidate->flags & ANSWER_COMPLETE) != 0;
 }
@@ -178,7 +173,7 @@ static void suspect_outsiders(struct henge_transfers *transfers, const struct pl
 
 static void evaluate(struct henge_transfers *transfers, struct inquiry *inquiry) {
     struct tally tally = take_tally(transfers, inquiry);
-    const bool is_thin = tally.has_legacy || (tally.complete == 0 && tally.blocker == NULL);
+    const bool is_thin = tally.complete == 0 && tally.blocker == NULL;
     if (tally.pending == 0 && is_thin && !inquiry->is_widened) {
         inquiry->is_widened = true;
         tally = take_tally(transfers, inquiry);

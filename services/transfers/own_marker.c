@@ -23,8 +23,7 @@ static struct outlook outlook_of(const struct henge_transfers *transfers) {
             peer->is_up && peer->marker.digest == peer_digest(peer) && !peer_is_owed(peer);
         outlook.is_waiting |= is_waiting;
         outlook.is_moving |= is_waiting && !(peer->lacks_markers && was_complete);
-        outlook.is_in_debt |=
-            peer->is_in_ring[HENGE_RING_NEXT] && peer_is_owed(peer) && !peer->is_legacy;
+        outlook.is_in_debt |= peer->is_in_ring[HENGE_RING_NEXT] && peer_is_owed(peer);
         outlook.is_steady &= peer_is_steady(peer);
         outlook.has_next |= peer->is_in_ring[HENGE_RING_NEXT];
     }
@@ -146,7 +145,7 @@ bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook)
     uint64_t arrived = transfers->announced.arrived;
     marker.digest =
         (uint32_t)choose(transfers, marker.digest, peer_digest(self), transfers->rings.changed_ns);
-    if (!transfers->omits_arrived || transfers->roster.has_legacy) {
+    if (!transfers->omits_arrived) {
         arrived =
             choose(transfers, arrived, henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT]),
                    transfers->rings.fingerprint_ns);

@@ -27,13 +27,11 @@ struct store_peer {
     uint32_t instance;        /* the last one that was not 0 in this generation */
     uint32_t lifetime;        /* rises with each new generation or instance */
     uint32_t payload_version; /* of the record that was read last */
-    uint64_t arrived;         /* henge.arrived */
     uint64_t seen_ns;         /* when this generation was first seen */
     uint64_t scan;            /* the last scan of a view that listed it */
     enum henge_ring_state state;
     bool is_up; /* ALIVE or SUSPECT */
     bool is_suspect;
-    bool is_legacy; /* it runs a release without handoffs */
     bool had_store; /* in any generation */
     bool is_out;    /* evicted, or gone after a handoff: it holds nothing */
     bool is_behind; /* it is in the next ring and does not have all its data for it */
@@ -139,7 +137,7 @@ static inline bool peer_is_steady(const struct store_peer *peer) {
 
 /* Returns whether it is up, and runs a store without has_quorum_writes. */
 static inline bool peer_lacks_option(const struct store_peer *peer) {
-    return peer->is_up && (peer->is_legacy || (peer_is_paired(peer) && peer->marker.disk == 0));
+    return peer_is_paired(peer) && peer->marker.disk == 0;
 }
 
 static inline bool peer_disk_is_covered(const struct store_peer *peer) {

@@ -190,8 +190,7 @@ static void decide(struct henge_transfers *transfers, const struct outlook *outl
         .has_surplus = holdings_have_surplus(&transfers->holdings),
         .is_draining = self->state == HENGE_RING_DRAINING,
         .has_handed_off =
-            self->marker.is_clear && outlook->has_next && transfers->progress.may_fetch,
-        .has_legacy = transfers->roster.has_legacy};
+            self->marker.is_clear && outlook->has_next && transfers->progress.may_fetch};
     transfers->progress.views_delayed = views_delayed;
     /* For the conversion to a managed topology (core/roles/topology_link.h). */
     atomic_store_explicit(&transfers->link->is_settled,

@@ -38,7 +38,7 @@ static void decide_drain(struct release *release, const struct release_facts *fa
                          uint64_t now_ns) {
     release->clear_ns = facts->is_informed ? release->clear_ns : now_ns;
     const bool is_drained = facts->has_handed_off && !facts->is_waiting &&
-                            (release->is_clear_known || facts->has_legacy) &&
+                            release->is_clear_known &&
                             now_ns - release->clear_ns >= CLEAR_SPREADS_NS;
     if (!facts->is_draining) {
         release->drain = DRAIN_NONE;
@@ -48,7 +48,7 @@ static void decide_drain(struct release *release, const struct release_facts *fa
 }
 
 bool release_decide(struct release *release, const struct release_facts *facts, uint64_t now_ns) {
-    const bool is_calm = facts->is_informed && facts->is_calm && !facts->has_legacy;
+    const bool is_calm = facts->is_informed && facts->is_calm;
     release->calm_ns = is_calm ? time_earlier(release->calm_ns, now_ns) : TIME_NEVER;
     const bool is_kept_long_enough =
         is_calm && !facts->is_waiting && now_ns - release->calm_ns >= release->keep_ns;

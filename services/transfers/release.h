@@ -29,7 +29,6 @@ struct release_facts {
     bool has_surplus;
     bool is_draining;
     bool has_handed_off; /* its marker is clear, under a ring that has settled and has an owner */
-    bool has_legacy;
 };
 
 struct release release_of(uint64_t keep_ns);

@@ -102,28 +102,14 @@ static void report_fills(struct henge_transfers *transfers) {
     }
 }
 
-static bool is_legacy(const struct henge_transfers *transfers, const struct store_peer *peer) {
-    (void)transfers;
-    return peer->is_up && peer->is_legacy;
-}
-
 static void report_surplus(struct henge_transfers *transfers) {
-    const struct henge_log *log = transfers->env->log;
     char names[NAMES_BYTES];
     const bool is_held = transfers->release.calm_ns == TIME_NEVER &&
                          transfers->self->state == HENGE_RING_ACTIVE &&
                          holdings_have_surplus(&transfers->holdings);
-    if (!is_due(transfers, is_held, transfers->roster.has_legacy ? GRACE_NS : REPEAT_NS,
-                &transfers->reports.surplus_ns)) {
-        return;
-    }
-    if (write_names(transfers, is_legacy, names) > 0) {
-        log_write(log, HENGE_LOG_WARN,
-                  "%s: DELETE is held back because these members run an older release that cannot "
-                  "confirm a handoff: %s. Upgrade them",
-                  transfers->self->name, names);
-    } else if (write_names(transfers, is_waited_for, names) > 0) {
-        log_write(log, HENGE_LOG_WARN,
+    if (is_due(transfers, is_held, REPEAT_NS, &transfers->reports.surplus_ns) &&
+        write_names(transfers, is_waited_for, names) > 0) {
+        log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: DELETE is held back until these members have fetched their data: %s",
                   transfers->self->name, names);
     }

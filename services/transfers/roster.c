@@ -6,8 +6,6 @@
 #include "membership/rules/majority.h"
 #include "services/transfers/transfers_internal.h"
 #include "henge/conditions.h"
-#include "henge/versions.h"
-#include <stdlib.h>
 #include <string.h>
 
 #define REQUEST_STEP_NS (125 * NS_PER_MS)
@@ -192,7 +190,6 @@ static void take_self(struct henge_transfers *transfers, const struct henge_view
 
 static void take_member(struct henge_transfers *transfers, struct store_peer *peer,
                         const struct henge_member *member, const struct marker *marker) {
-    struct henge_version version;
     const bool is_up = member->status <= HENGE_SUSPECT;
     const bool has_restarted = peer->generation != 0 && peer->generation != member->generation;
     const bool has_new_store =
@@ -220,8 +217,6 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     peer->instance = marker != NULL ? marker->instance : has_restarted ? 0 : peer->instance;
     peer->marker = marker != NULL ? *marker : (struct marker){0};
     peer->had_store |= marker != NULL;
-    peer->is_legacy = henge_member_version(member, &version) != HENGE_OK ||
-                      (version.features & HENGE_FEATURE_HANDOFF) == 0;
     peer->generation = member->generation;
     peer->state = member->ring_state;
     peer->is_up = is_up;
@@ -233,10 +228,6 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     if (peer->marker.disk != 0 &&
         (was_readable != peer_is_readable(peer) || was_void != peer_is_void(peer))) {
         schedule_add(&transfers->schedule, CHORE_REPLAN);
-    }
-    /* A member that predates handoffs cannot report one; leaving after a drain implies it. */
-    if (peer->is_legacy && member->status == HENGE_LEFT && peer->state == HENGE_RING_DRAINING) {
-        roster_mark_out(transfers, peer);
     }
 }
 
@@ -319,8 +310,8 @@ static bool take_members(struct henge_transfers *transfers, const struct henge_v
         const struct marker *marker = transfers->roster.has_shared_names
                                           ? markers_find(&markers, link->name_id)
                                           : markers_pair_by_order(own, link->name_id, &markers);
-        const char *arrived = henge_member_metadata_get(&member, STORE_ARRIVED_KEY);
-        if (peer == NULL && (arrived == NULL || member.status > HENGE_SUSPECT)) {
+        const bool has_store = henge_member_metadata_get(&member, STORE_ARRIVED_KEY) != NULL;
+        if (peer == NULL && (!has_store || member.status > HENGE_SUSPECT)) {
             continue; /* a client, or a member that was gone before this store knew it */
         }
         peer = peer != NULL ? peer : peer_table_get(&transfers->peers, member.name);
@@ -329,9 +320,8 @@ static bool take_members(struct henge_transfers *transfers, const struct henge_v
         }
         /* The view may still list a generation that is older than another store has reported. */
         if (member.status <= HENGE_SUSPECT || member.generation >= peer->generation) {
-            peer->arrived = arrived == NULL ? 0 : strtoull(arrived, NULL, 16);
             take_member(transfers, peer, &member, marker);
-            peer->lacks_markers = !is_current && peer->is_up && !peer->is_legacy;
+            peer->lacks_markers = !is_current && peer->is_up;
             peer->had_store |= peer->lacks_markers;
             peer->request_ns = peer->request_wait_ns = 0;
         }
@@ -359,18 +349,14 @@ static void evaluate_peer(struct henge_transfers *transfers, struct store_peer *
             schedule_add(&transfers->schedule, CHORE_DROP_COMPLETE);
         }
     }
-    const bool has_arrived =
-        peer->is_legacy
-            ? peer->arrived == henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT])
-            : peer->marker.digest == peer_digest(peer);
+    const bool has_arrived = peer->marker.digest == peer_digest(peer);
     peer->is_behind = !peer->is_up || !has_arrived || peer->lacks_markers;
 }
 
 /* Returns whether there is a reason to remember the peer. */
 static bool is_needed(const struct store_peer *peer) {
     return peer_is_in_a_ring(peer) || peer->is_out || peer_disk_is_covered(peer) ||
-           (peer->is_up &&
-            (peer->marker.instance != 0 || peer->is_legacy || peer->lacks_markers)) ||
+           (peer->is_up && (peer->marker.instance != 0 || peer->lacks_markers)) ||
            (peer->holds.count > 0 && peer->generation != 0);
 }
 
@@ -379,7 +365,7 @@ static void evaluate_peers(struct henge_transfers *transfers) {
     uint32_t known = 0, reachable = 0, out = 0;
     const struct store_peer *oldest_out = NULL;
     bool is_covered = transfers->disk.is_covered;
-    transfers->roster.has_legacy = transfers->roster.has_outsiders = false;
+    transfers->roster.has_outsiders = false;
     transfers->roster.holders_missing = 0;
     for (uint32_t i = peers->count; i-- > 0;) {
         struct store_peer *peer = peers->all[i];
@@ -395,7 +381,6 @@ static void evaluate_peers(struct henge_transfers *transfers) {
         is_covered &= !is_known || !peer->disk.is_uncovered;
         reachable += is_known && peer->is_up && !peer->is_suspect;
         transfers->roster.holders_missing += is_known && !peer->is_up && !peer_is_in_a_ring(peer);
-        transfers->roster.has_legacy |= peer->is_up && peer->is_legacy;
         transfers->roster.has_outsiders |=
             peer_is_paired(peer) && !peer->is_in_ring[HENGE_RING_CURRENT];
         if (peer->is_out && !peer_is_in_a_ring(peer)) {

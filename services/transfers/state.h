@@ -68,7 +68,6 @@ struct roster {
     bool has_shared_names; /* two members have had stores of the same name */
     bool is_pending;       /* a member with a weight is not in the rings yet */
     bool has_outsiders;    /* a store is up on a member that is not in the current ring */
-    bool has_legacy;       /* a member that is up predates handoffs */
     bool has_had_peers;    /* another member has been known */
     bool is_departing;     /* it is DRAINING, and outside the next ring */
     bool reaches_holders;  /* most of the peers that own or hold a range are ALIVE */

@@ -18,7 +18,7 @@
  *               bit 3: has handed off everything
  *          set  ranges that it may hold
  *          set  debts to it
- *     with has_quorum_writes only (disk.h). Earlier releases ignore this part, and drop it:
+ *     with has_quorum_writes only (disk.h):
  *          u64 disk, u64 generation in which it was last trusted, u8 enum standing
  *          u8   bit 0: covered; bit 1: new; bit 2: superseded; bit 3: has never been an owner;
  *               bit 4: restored

@@ -18,8 +18,6 @@
  * - Before a fill, a member asks at most 16 others. If no copy is complete and there are more
  *   holders than that, the range can become complete before the remaining ones have handed off.
  * - One owner that is down or behind delays DELETE on all members, as does a join or a drain.
- * - Members of older releases neither offer nor confirm handoffs, and can still delete unsafely. A
- *   drain towards such a member relies on its henge.arrived.
  * - If a store may hold any key, every owner fetches all of its ranges from it once. Besides a
  *   start without saved state, this happens when a member drains after having been restarted, and
  *   to one that has owned the whole ring for a while.

@@ -333,7 +333,7 @@ static inline bool is_waited_for(const struct henge_transfers *transfers,
     if (transfers->self->state == HENGE_RING_JOINING) {
         return peer->is_up && peer->state == HENGE_RING_JOINING && peer->is_behind;
     }
-    return peer->is_behind || (peer_is_owed(peer) && !peer->is_legacy);
+    return peer->is_behind || peer_is_owed(peer);
 }
 
 #endif

@@ -79,7 +79,7 @@ static void verify_release(const struct henge_transfers *transfers) {
         const struct store_peer *peer = transfers->peers.all[i];
         ASSERT(!release->may_delete || peer_is_steady(peer));
         ASSERT(!peer->is_in_ring[HENGE_RING_NEXT] ||
-               (peer->is_up && !peer->is_behind && (!peer_is_owed(peer) || peer->is_legacy)));
+               (peer->is_up && !peer->is_behind && !peer_is_owed(peer)));
     }
 }
 

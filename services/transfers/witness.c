@@ -114,7 +114,7 @@ void witness_marker(struct henge_transfers *transfers, struct store_peer *peer,
                     bool is_new_record) {
     const struct marker *marker = &peer->marker;
     struct peer_disk *disk = &peer->disk;
-    if (transfers->disk.id == 0 || (marker->instance == 0 && !(peer->is_legacy && peer->is_up))) {
+    if (transfers->disk.id == 0 || marker->instance == 0) {
         return;
     }
     /* A disk that has not been accepted does not replace the one that the cluster has used. */
