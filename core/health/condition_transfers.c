@@ -32,8 +32,7 @@ static void markers_of(const struct henge_node *node, const struct view_member *
         const bool is_blocked = inputs->own_blocker[0] != '\0';
         markers_out->count = 1;
         markers_out->all[0] =
-            (struct marker){.replicas = 1,
-                            .percent = inputs->own_percent,
+            (struct marker){.percent = inputs->own_percent,
                             .blocker = is_blocked ? (uint32_t)hash64_text(inputs->own_blocker) : 0};
     }
 }
@@ -63,16 +62,6 @@ static bool is_owner(const struct used_rings *used, uint32_t shown_slot) {
     return false;
 }
 
-/* An older release reports only that it has lacked ranges ever since it started or returned. */
-static uint32_t percent_of(const struct marker *marker, const struct record *record) {
-    if (marker->replicas != 0) {
-        return marker->percent;
-    }
-    const bool is_filling = marker->digest == 0 && !marker->is_clear && record->weight > 0 &&
-                            record->ring_state == HENGE_RING_ACTIVE;
-    return is_filling ? 0 : 100;
-}
-
 static void add_member(struct tally *tally, const struct record *record,
                        const struct markers *markers, bool owns_ranges) {
     const bool has_store =
@@ -85,7 +74,7 @@ static void add_member(struct tally *tally, const struct record *record,
         if (record->ring_state == HENGE_RING_JOINING && markers->all[i].blocker == 0) {
             continue;
         }
-        const uint32_t own = percent_of(&markers->all[i], record);
+        const uint32_t own = markers->all[i].percent;
         percent = own < percent ? own : percent;
         if (markers->all[i].blocker != 0) {
             tally->blocked = record->name;

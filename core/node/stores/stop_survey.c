@@ -65,7 +65,7 @@ static int own_ring(const struct stop_survey *survey, const struct record *recor
     return ring > 0 ? ring : 0;
 }
 
-/* An old or unlisted store advertises only a ring for which it has all data: henge.arrived. */
+/* An unlisted store advertises only a ring for which it has all data: henge.arrived. */
 static bool has_arrived(const struct stop_survey *survey, const struct record *record, int ring) {
     const char *arrived = record_metadata_get(record, STORE_ARRIVED_KEY);
     const struct henge_ring *next = view_ring_at(survey->view, ring, HENGE_RING_NEXT);
@@ -165,11 +165,11 @@ static uint8_t completeness(const struct layout *layout, uint32_t slot,
                             const struct marker *marker) {
     const uint32_t current = marker_digest_of(layout->digests[slot * RINGS + HENGE_RING_CURRENT]);
     const uint32_t next = marker_digest_of(layout->digests[slot * RINGS + HENGE_RING_NEXT]);
-    if (marker->replicas != 0 && marker->replicas != layout->replicas) {
+    if (marker->replicas != layout->replicas) {
         return 0;
     }
     /* A digest is withdrawn only while it stands for the next ring. For other ranges, the store
-     * must confirm that it still has them, which older releases do not. */
+     * must confirm that it still has them. */
     const bool is_departing = henge_ring_name(layout->rings[HENGE_RING_NEXT], slot) == NULL;
     const bool has_next = marker->digest == next;
     const bool has_current =
@@ -178,35 +178,13 @@ static uint8_t completeness(const struct layout *layout, uint32_t slot,
     return (uint8_t)(has_current << HENGE_RING_CURRENT | has_next << HENGE_RING_NEXT);
 }
 
-/* Returns whether any store has exactly the ranges that the layout gives it. */
-static bool is_in_use(const struct stop_survey *survey, const struct layout *layout) {
-    struct markers markers;
-    for (uint32_t slot = 0; slot < survey->slots; slot++) {
-        if (!survey->members[slot].is_live) {
-            continue;
-        }
-        record_markers(survey->members[slot].record, &markers);
-        for (uint32_t i = 0; i < markers.count; i++) {
-            if (view_ring_index(survey->view, markers.all[i].role_id) == layout->ring &&
-                completeness(layout, slot, &markers.all[i]) != 0) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
-/* Older releases do not advertise their number of replicas, but their digests reveal it. */
+/* Adds a layout for each number of replicas that a marker names, or else for the default. */
 static bool add_layouts(struct stop_survey *survey, int ring) {
     const uint32_t named = survey->uses[ring].replicas;
-    const bool must_infer = named == 1U << 0;
     const uint32_t before = survey->layouts_count;
     for (uint32_t replicas = 1; replicas <= HENGE_ROUTE_OWNERS_MAX; replicas++) {
-        if (((named >> replicas & 1) != 0 || must_infer) && !layout_add(survey, ring, replicas)) {
+        if ((named >> replicas & 1) != 0 && !layout_add(survey, ring, replicas)) {
             return false;
-        }
-        if (must_infer && !is_in_use(survey, &survey->layouts[survey->layouts_count - 1])) {
-            layout_release(survey, &survey->layouts[--survey->layouts_count]);
         }
     }
     return survey->layouts_count > before || layout_add(survey, ring, survey->facts->replicas);

@@ -4,10 +4,9 @@
  *     henge.store.NN = ROLE NAME INSTANCE DIGEST CLEAR
  *                      [REPLICAS PERCENT [BLOCKER [MISSING [DISK STATE]]]]
  *
- * The fields are hexadecimal numbers, and struct marker describes them. Releases up to 0.6.0 write
- * only the first five, and ignore the others. STATE has `standing` in bits 0 to 2, `is_covered` in
- * bit 3, `is_tidy` in bit 4, `moves` in bits 5 to 7, `checks` in bits 8 to 15, and `is_restored` in
- * bit 16.
+ * The fields are hexadecimal numbers, and struct marker describes them. STATE has `standing` in
+ * bits 0 to 2, `is_covered` in bit 3, `is_tidy` in bit 4, `moves` in bits 5 to 7, `checks` in bits
+ * 8 to 15, and `is_restored` in bit 16.
  *
  * Markers pace joins, drains and restarts. They are never evidence for a DELETE, because a digest
  * recurs when a ring changes back. */
@@ -44,7 +43,7 @@ struct marker {
     uint32_t digest; /* of its ranges in the next ring, when it last had all of them; or 0 */
     bool is_clear;   /* it will own nothing, and the owners have everything that it stores */
 
-    uint8_t replicas; /* 0: an older release, which reports none of the next fields */
+    uint8_t replicas; /* 0: missing or invalid, so the store counts as having no data */
     uint8_t percent;  /* how much of its share of the current ring is complete, rounded down */
     uint32_t blocker; /* the low bits of the name hash of a dead holder that it waits for, or 0 */
     /* How many holders are down and in neither ring, but count toward its majority.

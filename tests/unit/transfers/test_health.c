@@ -128,7 +128,7 @@ Test(health, a_drained_member_that_returns_is_reported_until_it_is_activated) {
     cr_expect_null(condition_of(hosts[3].node, "drained"));
 }
 
-Test(marker, released_and_longest_markers_are_read) {
+Test(marker, shortest_and_longest_markers_are_read) {
     const struct marker longest = {
         UINT32_MAX,       UINT32_MAX,         UINT32_MAX, UINT32_MAX,       true, 8,    100,
         UINT32_MAX,       MARKER_NO_MAJORITY, UINT64_MAX, STANDING_TRUSTED, true, true, true,

@@ -164,8 +164,8 @@ Test(stop_check, two_replicas_cannot_spare_an_owner) {
     cr_expect(strstr(reason, "fewer than three replicas") != NULL, "%s", reason);
 }
 
-/* Makes h0 to h5 advertise what their stores did, as 0.6.0 would have: only five fields. */
-static void imitate_released_markers(void) {
+/* Makes h0 to h5 advertise only the first five fields of their markers. */
+static void truncate_markers(void) {
     char texts[6][STORE_MARKER_BYTES];
     for (int i = 0; i < 6; i++) {
         struct henge_reader *reader;
@@ -187,16 +187,14 @@ static void imitate_released_markers(void) {
     }
 }
 
-Test(stop_check, released_members_reveal_their_replicas_by_their_digests) {
+Test(stop_check, a_marker_without_replicas_vouches_for_nothing) {
     const char *const two[] = {"h1", "h2"};
     const struct henge_stop_query both = {.members = two, .members_count = 2};
     begin(5);
     start_with_router(6);
-    imitate_released_markers();
     cr_assert_eq(ask(ROUTER, both), HENGE_OK);
     cr_expect_eq(report.result, HENGE_STOP_SAFE, "%s", reason);
-    cr_assert_eq(henge_node_set_metadata(hosts[3].node, "henge.store.00", "0 0 1 00000000 0"),
-                 HENGE_OK);
+    truncate_markers();
     cr_assert_eq(ask(ROUTER, both), HENGE_OK);
     cr_expect_eq(report.result, HENGE_STOP_NO_QUORUM);
     cr_expect(henge_condition_is_active(hosts[ROUTER].node, "data_incomplete"));
