@@ -23,9 +23,10 @@ def require_namespaces(probe: str = BRIDGE_PROBE) -> None:
 
 
 def isolated(*command: str) -> list[str]:
-    """Wraps a command so that it gets a network, mounts and process tree that all end with it."""
-    return ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
-            *command]
+    """Wraps a command so that it gets a network, a host name, mounts and a process tree that all
+    end with it."""
+    return ["unshare", "--net", "--uts", "--mount", "--pid", "--fork", "--kill-child",
+            "--mount-proc", *command]
 
 
 def enter_namespaces(probe: str = "true") -> None:
