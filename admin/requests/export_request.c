@@ -1,13 +1,9 @@
-/* export_request.c - answers "topology export": {"epoch","record"}, the latter in hexadecimal. */
+/* export_request.c - answers "topology export": {"epoch","record","is_held"}. The record is in
+ * hexadecimal. */
 #include "admin/requests/state.h"
 #include "admin/common/json_tools.h"
 
 #include <stdlib.h>
-
-#define NOT_SETTLED                                                                                \
-    "the topology is not settled, so this record may be out of date; if you can, run 'henge wait --settled' and export it again"
-#define NO_HOLD                                                                                    \
-    "the topology has no hold, so a restore may refuse backups that are taken at different moments; run 'henge topology hold' and export it again"
 
 json_t *export_request(struct henge_admin *admin, const struct henge_view *view,
                        const json_t *request) {
@@ -41,11 +37,11 @@ void export_amend(struct henge_admin *admin, const json_t *request, json_t *repl
     (void)request;
     own_topology_observe(&admin->topology);
     json_t *summary = own_topology_summary(&admin->topology, true);
-    const bool is_settled = json_flag(summary, "is_settled");
-    if (!json_flag(summary, "is_held")) {
-        json_put_text(reply, "warning", is_settled ? NO_HOLD : NOT_SETTLED ". Also, " NO_HOLD);
-    } else if (!is_settled) {
-        json_put_text(reply, "warning", NOT_SETTLED);
+    json_put_bool(reply, "is_held", json_flag(summary, "is_held"));
+    if (!json_flag(summary, "is_settled")) {
+        json_put_text(reply, "warning",
+                      "the topology is not settled, so this record may be out of date; if you can, "
+                      "run 'henge wait --settled' and export it again");
     }
     json_decref(summary);
 }

@@ -147,8 +147,13 @@ class TopologyTest(DaemonTest):
             self.assertIn("nobody", self.fails("n1", "topology", "out", "nobody", *flags))
             self.fails("n1", "topology", "out", "n3", "n4", *flags)  # too few would remain
 
+        export = self.path("export")
+        self.assertIn("topology hold", self.fails("n1", "topology", "export", export))
+        self.assertFalse(os.path.exists(export))
+        self.henge("n1", "topology", "export", "--force", export)
         self.henge("n2", "topology", "hold")
         self.until("the hold", lambda: self.show()["is_held"])
+        self.henge("n1", "topology", "export", export)
         self.henge("n1", "topology", "release")
         self.until("the release", lambda: not self.show()["is_held"])
         self.assertRegex(self.henge("n1", "topology", "history"), r"n2 +hold(.*\n)+.*n1 +release")

@@ -307,6 +307,7 @@ def snapshots(site):
                    variables={"KV_TOMBSTONE_AGE_S": "1"}) as cluster:
         oldest, other, _ = cluster.members
         assert "has no hold" in other.henge("topology", "export", site.export).stderr
+        assert other.henge("topology", "export", "--force", site.export).returncode == 0
         other.ask.write({"deleted": "v", "kept": "v"})
         snapshot(oldest, site.vault)
         assert other.ask("del", "deleted") == 1

@@ -18,7 +18,18 @@ static char record[HENGE_TOPOLOGY_RECORD_BYTES_MAX + 1];
 
 /* ---- export ---- */
 
+struct export_input {
+    const char *path;
+    bool is_forced;
+};
+
+/* argp's type. NOLINTNEXTLINE(readability-non-const-parameter) */
 static error_t export_parse(int key, char *argument, struct argp_state *state) {
+    struct export_input *input = state->input;
+    if (key == 'f') {
+        input->is_forced = true;
+        return 0;
+    }
     if (key == ARGP_KEY_NO_ARGS) {
         argp_error(state, "missing argument: henge topology export FILE");
         return EINVAL;
@@ -26,7 +37,7 @@ static error_t export_parse(int key, char *argument, struct argp_state *state) {
     if (key != ARGP_KEY_ARG || state->arg_num > 0) {
         return ARGP_ERR_UNKNOWN;
     }
-    *(char **)state->input = argument;
+    input->path = argument;
     return 0;
 }
 
@@ -50,15 +61,20 @@ static void export_show(const json_t *reply, FILE *out) {
 }
 
 int verb_topology_export(int argc, char **argv) {
+    static const struct argp_option list[] = {
+        {"force", 'f', NULL, 0, "Export even if the topology has no hold", 0}, {0}};
     static const struct argp argp = {
+        .options = list,
         .parser = export_parse,
         .args_doc = "FILE",
-        .doc = "Saves the topology record, which a restore of the whole cluster needs. Run it "
-               "while the topology is settled, just before backing up the members' data "
-               "directories, and keep FILE with those backups.",
+        .doc =
+            "Saves the topology record, which a restore of the whole cluster needs. Run it "
+            "while the topology is settled and has a hold, just before backing up the members' data "
+            "directories, and keep FILE with those backups.",
         .children = common_options_child};
-    char *path = NULL;
-    command_parse(&argp, argc, argv, (void *)&path);
+    struct export_input input = {0};
+    command_parse(&argp, argc, argv, &input);
+    const char *path = input.path;
     json_t *reply = command_ask(command_request("topology export"), COMMAND_ASK_MS);
     if (reply == NULL) {
         return COMMAND_FAILURE;
@@ -69,6 +85,10 @@ int verb_topology_export(int argc, char **argv) {
     json_put_text(reply, "file", path);
     if (bytes == 0) {
         code = command_fail("the reply has no valid record");
+    } else if (json_is_false(json_object_get(reply, "is_held")) && !input.is_forced) {
+        code = command_fail("nothing was exported, because the topology has no hold, so a restore "
+                            "could refuse backups that are taken at different moments. Run 'henge "
+                            "topology hold' first, or add --force if you cannot");
     } else if (!atomic_file_write(path, record, bytes)) {
         code = command_fail("cannot write %s: %s", path, strerror(errno));
     } else if (atomic_file_is_stdout(path)) {
