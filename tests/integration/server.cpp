@@ -5,6 +5,7 @@
 #undef main
 
 #include <atomic>
+#include <filesystem>
 #include <list>
 #include <set>
 #include <thread>
