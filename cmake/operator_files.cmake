@@ -24,8 +24,8 @@ install(PROGRAMS ${kv}/migrate TYPE BIN RENAME henge-migrate COMPONENT programs)
 
 # The servers' files are made from the templates in packaging/server.
 set(settings_of_kv "\
-# Members that start without their volumes must not form a new cluster in gossip mode.
-mode = managed")
+# The limit of the data on this member, in MiB.
+# map_mb = 65536")
 set(settings_of_rocks "\
 # The number of worker threads is fixed once the member has data, so set it before the first start.
 # shards = 1

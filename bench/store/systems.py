@@ -7,7 +7,8 @@
 # - kv with leases: The same, with read leases of 100 ms.
 # - kv in `forwarded`: A ring. The connections are spread over the members, so two thirds of the
 #   writes are forwarded to their primary.
-# - kv in `gossip`: No topology and no data directory. All clients connect to one member.
+# - kv in `gossip`: No topology. Like Redis, it needs no disk if the directory is on a tmpfs.
+#   All clients connect to one member.
 # - Redis in `gossip`: One process, a cluster of three masters, and the same with a replica each.
 # - Valkey, for reads: A cluster of three masters, without persistence.
 # - Valkey, for writes: A primary and two replicas, with `appendfsync always`. `WAITAOF 1 1 0`
@@ -138,7 +139,7 @@ def forwarding_kv(directory: str, program: str) -> Iterator[Servers]:
 
 @contextlib.contextmanager
 def gossip_kv(directory: str, program: str) -> Iterator[Servers]:
-    with KvCluster(program, directory, logged=True, PRESET="local", DATA_DIR=None,
+    with KvCluster(program, directory, logged=True, PRESET="local",
                    TOPOLOGY_STORE=None, TOPOLOGY_INIT_MEMBERS=None, TOPOLOGY_STALL_MS=None) as kv:
         yield Servers(directory, kv.members, [kv.members[0].port])
 

@@ -175,7 +175,7 @@ def start(system: str, options: argparse.Namespace, members: int, variables: dic
         return
     # The topology store is in memory, as if it had a machine to itself.
     cluster = BridgedCluster([(program, {})], members, etcd=EtcdCluster("/run", 1, bridged=True))
-    cluster.variables = {"HENGE_TOPOLOGY_PLACEMENT": "partitions", "KV_MODE": "managed"} | variables
+    cluster.variables = {"HENGE_TOPOLOGY_PLACEMENT": "partitions"} | variables
     for member in cluster.members:
         place(member)
     cluster.etcd.spawn()

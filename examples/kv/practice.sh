@@ -34,7 +34,7 @@ henge keygen cluster.key >/dev/null
 
 export HENGE_KEY_FILE=$PWD/cluster.key
 export HENGE_TOPOLOGY_STORE=file://$PWD/topology HENGE_TOPOLOGY_PLACEMENT=partitions
-export HENGE_TOPOLOGY_INIT_MEMBERS=3 HENGE_CONTROL=$PWD/kv1.sock KV_MODE=managed KV_SIGTERM=stop
+export HENGE_TOPOLOGY_INIT_MEMBERS=3 HENGE_CONTROL=$PWD/kv1.sock KV_SIGTERM=stop
 declare -gA member_pids
 
 start() {

@@ -458,8 +458,6 @@ void session_client(struct session *session, const struct command *command);
 void session_select(struct session *session, const struct command *command);
 void session_auth(struct session *session, const struct command *command);
 void session_close(struct session *session);
-/* Whether any session of the process has had wants_other_database since the last call. */
-bool sessions_want_other_database(void);
 
 /* --- operations.c: starts one client's operations, within its budget --- */
 void operations_open(struct session *session);

@@ -12,7 +12,7 @@
 
 enum {
     JOIN_MS = 10000,
-    STORE_WAIT_MS = 5000,
+    LEAVE_MS = 1000,
     EVENTS_KEPT = 16,
     SETTLE_MS = 100,
     REQUESTS_MAX = 256 * 1024,
@@ -26,26 +26,16 @@ static const char disk_refused[] =
     "when it is a backup, delete only its files NAME.store-*";
 
 /* --- Ownership and timestamps --- */
-/* Every write waits for a majority of its owners, but it is durable there only with a disk. */
-bool cluster_has_quorum_writes(const struct cluster *cluster) {
-    return cluster->has_storage_policy && cluster->store.disk != NULL;
-}
-
 bool cluster_is_disk_accepted(const struct cluster *cluster) {
     const enum henge_transfers_state state = henge_transfers_get_state(cluster->transfers);
     return state == HENGE_TRANSFERS_INCOMPLETE || state == HENGE_TRANSFERS_COMPLETE;
 }
 
-/* With the cache policy, dead members leave the ring, so its size shows whether most of MEMBERS are
- * within reach. With the storage policy, a minority's ring never shrinks, and only henge can tell.
- * The size still matters then: processes that start on their own, without a data_dir, must not take
- * themselves for the whole cluster.
- *
- * henge counts a dead owner until it has been evicted or replaced. An operator who replaces members
- * in quick succession would have to evict them, so the cache policy does without henge's answer. */
+/* A minority's ring never shrinks, so only henge can tell. The ring's size still matters, because
+ * new members that have not found the others must not take themselves for the whole cluster. */
 static bool has_majority(const struct cluster *cluster, size_t ring_members) {
     return 2 * ring_members > cluster->members_wanted &&
-           (!cluster->has_storage_policy || henge_node_has_majority(cluster->node));
+           henge_transfers_sees_majority(cluster->transfers);
 }
 
 struct place cluster_find(struct cluster *cluster, uint64_t hash) {
@@ -55,11 +45,15 @@ struct place cluster_find(struct cluster *cluster, uint64_t hash) {
     henge_reader_begin(cluster->reader, &view);
     place.rings = henge_view_rings_fingerprint(view, NULL);
     place.members_count = henge_ring_members_count(henge_view_ring(view, HENGE_RING_CURRENT));
-    place.has_majority = has_majority(cluster, place.members_count);
+    if (cluster->transfers != NULL) {
+        place.has_majority = has_majority(cluster, place.members_count);
+        place.is_complete = henge_transfers_view_has(cluster->transfers, view, hash - 1, hash);
+    }
     if (henge_members_by_slot(view, cluster->self, &self) == HENGE_OK) {
         place.state = self.ring_state;
     }
-    if (henge_view_route(view, hash, cluster->copies, &place.route) != HENGE_OK) {
+    if (cluster->transfers == NULL ||
+        henge_view_route(view, hash, cluster->copies, &place.route) != HENGE_OK) {
         place.route.owners_count = place.route.pending_count = 0;
     }
     henge_reader_end(cluster->reader);
@@ -115,7 +109,7 @@ static bool is_in_outage(struct cluster *cluster) {
     const struct place place = cluster_find(cluster, 0);
     const struct henge_view *view;
     bool has_down_owner = false;
-    if (!cluster->has_storage_policy || !place.has_majority || place.state != HENGE_RING_ACTIVE) {
+    if (!place.has_majority || place.state != HENGE_RING_ACTIVE) {
         return false;
     }
     henge_reader_begin(cluster->reader, &view);
@@ -131,23 +125,23 @@ static bool is_in_outage(struct cluster *cluster) {
     return has_down_owner;
 }
 
-bool cluster_may_serve(struct cluster *cluster, uint64_t now) {
-    if (!cluster_is_settled(cluster) && (cluster->transfers == NULL || !is_in_outage(cluster))) {
+static void refuse_start(struct cluster *cluster, const char *reason) {
+    server_log(HENGE_LOG_ERROR, "cannot start: %s", reason);
+    cluster->is_over = cluster->has_failed = true;
+    cluster->failure = HENGE_INVALID;
+}
+
+bool cluster_may_serve(struct cluster *cluster) {
+    char reason[HENGE_REASON_BYTES];
+    if (cluster->has_failed) {
         return false;
     }
-    /* Without its volume, a member of a managed cluster looks like a new one. */
-    if (cluster->replica == NULL || cluster->store.state.bytes != 0 ||
-        managed_status(cluster).is_unmanaged) {
-        return true;
-    }
-    if (now < cluster->store_deadline_ns) {
+    const bool is_ready = cluster_is_settled(cluster) || is_in_outage(cluster);
+    if (!mode_check_peers(cluster, reason) || (is_ready && !mode_save(cluster, reason))) {
+        refuse_start(cluster, reason);
         return false;
     }
-    server_log(HENGE_LOG_WARN,
-               "starting an empty cluster in gossip mode, although no member has "
-               "read the topology store. If this is a managed cluster whose volumes are "
-               "missing, its new writes will be lost; KV_MODE=managed prevents that");
-    return true;
+    return is_ready;
 }
 
 /* A joining member owns nothing. */
@@ -165,7 +159,7 @@ static bool is_disk_refused(const struct cluster *cluster) {
  * has already left, unless the name now belongs to another disk. */
 bool cluster_stays_in_ring(struct cluster *cluster) {
     return is_disk_refused(cluster) ||
-           (cluster->has_storage_policy && cluster_find(cluster, 0).state == HENGE_RING_ACTIVE);
+           (cluster->transfers != NULL && cluster_find(cluster, 0).state == HENGE_RING_ACTIVE);
 }
 
 /* From here on, this process rejects gossip-mode requests, and the replica admits fenced ones.
@@ -176,6 +170,7 @@ static void convert(struct cluster *cluster) {
     if (cluster->transfers != NULL) {
         henge_transfers_destroy(cluster->transfers);
         cluster->transfers = NULL;
+        cluster->is_over |= !mode_end_gossip(cluster);
     }
     if (cluster_find(cluster, 0).state == HENGE_RING_JOINING) {
         cluster->is_over |= henge_node_set_ring_state(cluster->node, HENGE_RING_ACTIVE) != HENGE_OK;
@@ -273,8 +268,7 @@ static bool open_transfers(struct cluster *cluster, char *reason) {
                                                     .fetches_max = TRANSFERS_MAX,
                                                     .settle_ms = SETTLE_MS,
                                                     .is_empty = cluster->store.state.bytes == 0,
-                                                    .has_quorum_writes =
-                                                        cluster_has_quorum_writes(cluster)};
+                                                    .has_quorum_writes = true};
     const enum henge_status status =
         henge_transfers_create(cluster->node, &options, &cluster->transfers);
     if (status == HENGE_CONFLICT) {
@@ -284,24 +278,23 @@ static bool open_transfers(struct cluster *cluster, char *reason) {
     return status == HENGE_OK;
 }
 
-bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t members) {
-    const bool has_topology = config->topology_store[0] != '\0';
-    const bool gossips = cluster->allows_gossip_mode && !cluster->store.state.identity.is_managed &&
-                         cluster->store.slot_hash == NULL &&
-                         !(has_topology && config->topology_init_members > 0);
-    if (!gossips && !has_topology) {
-        server_log(HENGE_LOG_ERROR,
-                   "cannot start: the data in %s belongs to a managed topology; "
-                   "set HENGE_TOPOLOGY_STORE",
-                   config->data_dir);
-        return false;
+/* A new member that refuses to start leaves, or the others would wait for it. */
+static bool agrees_with_peers(struct cluster *cluster, char *reason) {
+    if (mode_check_peers(cluster, reason)) {
+        return true;
     }
-    config->ring_await_data = gossips; /* stay JOINING until the keys have been fetched */
+    if (cluster->store.state.bytes == 0 && henge_node_leave(cluster->node, LEAVE_MS) != HENGE_OK) {
+        server_log(HENGE_LOG_WARN,
+                   "could not leave the cluster; evict this member unless it returns");
+    }
+    cluster->failure = HENGE_INVALID;
+    return false;
+}
+
+bool cluster_open(struct cluster *cluster, const struct henge_config *config) {
+    const bool has_topology = config->topology_store[0] != '\0';
+    const bool gossips = cluster->members_wanted > 0;
     quorum_open(cluster);
-    cluster->has_storage_policy = config->ring_policy == HENGE_RING_POLICY_STORAGE;
-    cluster->members_wanted = members;
-    cluster->copies = members < COPIES_MAX ? members : COPIES_MAX;
-    cluster->quorum = cluster->copies / 2 + 1;
     const struct henge_runtime_options options = {.size_bytes = sizeof(options),
                                                   .log = server_log_for_henge()};
     const struct henge_messenger_options limits = {.size_bytes = sizeof(limits),
@@ -315,6 +308,7 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
         henge_open(config, &options, JOIN_MS, &cluster->node, reason, sizeof(reason));
     if ((cluster->failure != HENGE_OK && cluster->failure != HENGE_TIMEOUT) ||
         henge_reader_create(cluster->node, "kv", &cluster->reader) != HENGE_OK ||
+        !agrees_with_peers(cluster, reason) ||
         henge_messenger_create(cluster->node, &limits, &cluster->messenger) != HENGE_OK ||
         (gossips && !open_transfers(cluster, reason)) ||
         (has_topology && !managed_open(cluster, config, reason)) ||
@@ -332,6 +326,5 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
     henge_reader_begin(cluster->reader, &view);
     cluster->self = henge_view_self(view);
     henge_reader_end(cluster->reader);
-    cluster->store_deadline_ns = now_ns() + STORE_WAIT_MS * UINT64_C(1000000);
     return true;
 }

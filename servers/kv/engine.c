@@ -34,7 +34,6 @@ static void describe(void *self, struct buffer *out) {
                                      .members = cluster_find(cluster, 0).members_count,
                                      .is_settled = cluster_is_settled(cluster),
                                      .topology = managed_status(cluster),
-                                     .keys = cluster->store.state.keys,
                                      .store_bytes = cluster->store.state.bytes};
     info_describe(&info, cluster->replica, out);
 }

@@ -115,7 +115,11 @@ static void begin(struct cluster *cluster, uint64_t rings) {
     handoff->is_waiting = true;
 }
 
-/* A pass skips members that are down or unchecked when their turn comes. With quorum writes, an
+bool handoff_has_read(const struct handoff *handoff, uint32_t slot) {
+    return (handoff->done[slot / 8] >> slot % 8 & 1) != 0;
+}
+
+/* A pass skips members that are down or unchecked when their turn comes. An
  * arrival can make henge give up a removed member's disk, so it must not claim a skipped source. */
 static bool has_read_sources(struct cluster *cluster) {
     const struct handoff *handoff = &cluster->handoff;
@@ -126,7 +130,7 @@ static bool has_read_sources(struct cluster *cluster) {
             continue; /* cancelled */
         }
         for (uint32_t j = 0; j < fetch.sources_count; j++) {
-            has_read &= (handoff->done[fetch.sources[j] / 8] >> fetch.sources[j] % 8 & 1) != 0;
+            has_read &= handoff_has_read(handoff, fetch.sources[j]);
         }
     }
     return has_read;
@@ -140,8 +144,7 @@ static void all_answered(struct cluster *cluster) {
     const bool has_all = handoff->yes > cluster->copies - cluster->quorum ||
                          handoff->asked + 1 >= cluster->members_wanted;
     store_commit(&cluster->store, true);
-    if (!has_all || handoff->rollbacks != cluster->store.rollbacks ||
-        (cluster_has_quorum_writes(cluster) && !has_read_sources(cluster))) {
+    if (!has_all || handoff->rollbacks != cluster->store.rollbacks || !has_read_sources(cluster)) {
         begin(cluster, handoff->rings);
         return;
     }
@@ -153,7 +156,7 @@ static void all_answered(struct cluster *cluster) {
     handoff->transfers_count = 0;
     handoff->compared_ns = wall_ns();
     cluster->transfers_ns = 0; /* poll now to notify the other members */
-    store_delete(&cluster->store, 0, 0, &(uint64_t){wall_ns() - FORGET_NS});
+    tombstones_collect(cluster);
 }
 
 /* Stores the records in a reply. Returns false if the store is full. */
@@ -162,8 +165,10 @@ static bool take_records(struct cluster *cluster, const struct answer *answer, s
     const struct record *record;
     for (size_t at = sizeof(*answer); (record = record_read(bytes + at, size - at)) != NULL;
          at += record_size(record)) {
+        const uint64_t hash = record_hash(record);
         cluster_saw_time(cluster, record->time);
-        if (!store_put(&cluster->store, record_hash(record), record)) {
+        tombstones_note(cluster, store_find_key(&cluster->store, hash, record_key(record)), record);
+        if (!store_put(&cluster->store, hash, record)) {
             server_log(HENGE_LOG_WARN, "cannot fetch owned keys: the store is full");
             return false;
         }
@@ -258,7 +263,7 @@ void handoff_turn(struct cluster *cluster) {
             handoff->transfers[handoff->transfers_count++] = event.id;
             must_compare = true;
         } else if (event.type == HENGE_TRANSFER_DELETE) {
-            store_delete(&cluster->store, event.after, event.until, NULL);
+            store_delete(&cluster->store, event.after, event.until, NULL, NULL);
         }
         cluster->has_drained |= event.type == HENGE_TRANSFER_DRAINED;
     }

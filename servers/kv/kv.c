@@ -1,10 +1,9 @@
 /* kv.c - a replicated key-value store that speaks the Redis protocol, built on henge.
  *
- * Usage: henge-kv --config FILE, or HENGE_INSECURE=yes HENGE_JOIN=HOST:PORT henge-kv PORT [MEMBERS]
+ * Usage: henge-kv --config FILE [PORT [MEMBERS]]
  *
- * MEMBERS is the cluster size in gossip mode, and must be the same for all processes. With three or
- * more, each key has three replicas. `data_dir` makes the data durable, and `topology.store`
- * enables the managed topology. --help-all lists the settings, and README.md the guarantees.
+ * `topology.store` enables the managed topology, and MEMBERS gossip mode: see mode.c. --help-all
+ * lists the settings, and README.md the guarantees.
  *
  * This file is the backend for process.h, with one worker. */
 #include "servers/kv/kv.h"
@@ -30,12 +29,13 @@ static struct cluster *cluster_of(void *self) {
 
 /* --- Starting --- */
 static bool check(struct server_settings *settings, char *reason) {
-    if (settings->mode == MODE_MANAGED && settings->config.topology_store[0] == '\0') {
-        snprintf(reason, HENGE_REASON_BYTES,
-                 "mode = managed (KV_MODE) needs topology.store (HENGE_TOPOLOGY_STORE)");
+    if (settings->config.data_dir[0] == '\0') {
+        snprintf(
+            reason, HENGE_REASON_BYTES,
+            "a member of a cluster needs a directory for its data; set data_dir (HENGE_DATA_DIR)");
         return false;
     }
-    return true;
+    return mode_check(settings, reason);
 }
 
 static long descriptors(const struct server_settings *settings, long limit) {
@@ -51,13 +51,13 @@ static enum henge_status open_member(void *self, struct server_settings *setting
     allocator_prefer_huge_pages(store->tables, sizeof(store->tables));
     cluster->stream_bytes_per_s = settings->stream_mb << 20;
     cluster->tombstone_age_s = settings_tombstone_age_s(settings);
-    cluster->allows_gossip_mode = settings->mode == MODE_AUTO;
     store->slot_hash = settings_use_slots(settings) ? slot_hash : NULL;
     store->sizes.bytes_max = settings->sizes_mb << 20;
-    if (settings->config.data_dir[0] != '\0') {
-        (void)disk_open(store, settings->config.data_dir, settings->map_mb << 20);
+    (void)disk_open(store, settings->config.data_dir, settings->map_mb << 20);
+    if (!mode_choose(cluster, settings, reason)) {
+        return HENGE_INVALID;
     }
-    const bool is_open = cluster_open(cluster, &settings->config, settings->members);
+    const bool is_open = cluster_open(cluster, &settings->config);
     *member_out = (struct backend_member){cluster->node, cluster->replica};
     reason[0] = '\0'; /* cluster_open has logged it */
     return is_open ? HENGE_OK : cluster->failure != HENGE_OK ? cluster->failure : HENGE_INVALID;
@@ -66,13 +66,12 @@ static enum henge_status open_member(void *self, struct server_settings *setting
 static bool attach(void *self, uint32_t index, int epoll, struct backend_worker *worker_out) {
     struct server *server = self;
     struct cluster *cluster = &server->cluster;
-    const struct disk *disk = cluster->store.disk;
     const int messages_fd = cluster->replica != NULL ? henge_shard_fd(cluster->shard)
                                                      : henge_messenger_fd(cluster->messenger);
     (void)index;
     *worker_out = (struct backend_worker){engine_of(cluster), cluster->reader};
     return watch_add(epoll, messages_fd, EPOLLIN, NULL) &&
-           (disk == NULL || watch_add(epoll, disk_wake_fd(disk), EPOLLIN | EPOLLET, NULL)) &&
+           watch_add(epoll, disk_wake_fd(cluster->store.disk), EPOLLIN | EPOLLET, NULL) &&
            watch_add(epoll, henge_events_fd(cluster->events), EPOLLIN,
                      watch_flag_init(&server->events_flag)) &&
            (cluster->transfers == NULL ||
@@ -98,10 +97,7 @@ static enum henge_status poll_member(void *self, uint32_t index, uint64_t now,
 }
 
 static void close_store(void *self) {
-    struct store *store = &cluster_of(self)->store;
-    if (store->disk != NULL) {
-        disk_close(store);
-    }
+    disk_close(&cluster_of(self)->store);
 }
 
 /* --- Gossip mode --- */
@@ -109,8 +105,8 @@ static bool is_in_gossip_mode(void *self) {
     return !cluster_of(self)->is_managed;
 }
 
-static bool may_serve(void *self, uint64_t now) {
-    return cluster_may_serve(cluster_of(self), now);
+static bool may_serve(void *self) {
+    return cluster_may_serve(cluster_of(self));
 }
 
 static bool may_drain(void *self) {

@@ -7,6 +7,7 @@
 #define SERVERS_KV_KV_H
 
 #include "servers/frontend/commands/replicated.h"
+#include "servers/frontend/process/settings.h"
 #include "servers/frontend/routing/routing.h"
 #include "servers/frontend/support/clock.h"
 #include "servers/frontend/support/sizes.h"
@@ -18,7 +19,7 @@
 #include <sys/queue.h>
 #include <sys/types.h>
 
-/* --- record.c, store.c: the local copy, in memory (table.c) or on disk (disk.c) --- */
+/* --- record.c, store.c: the local copy, on disk (disk.c), or for tests in memory (table.c) --- */
 enum { STORE_SHIFT = 44, STORE_BUCKETS = 1 << (64 - STORE_SHIFT), STORE_STRIPES = 1 << 16 };
 enum { STORE_PREFETCHES = 8 };
 enum { LARGE_RECORD_BYTES = 256 * 1024 }; /* copying more would delay the event loop */
@@ -155,8 +156,11 @@ void store_scan(struct store *store, uint64_t after, uint64_t until, store_visit
 /* Like store_scan, but the visitor must not use the values, which are not verified. */
 void store_scan_keys(struct store *store, uint64_t after, uint64_t until, store_visitor visit,
                      void *context);
-/* Erases the records in (after, until]. With `forget_ns`, only the tombstones up to that time. */
-void store_delete(struct store *store, uint64_t after, uint64_t until, const uint64_t *forget_ns);
+typedef bool (*store_filter)(void *context, uint64_t hash, const struct record *record);
+/* Erases the records in (after, until]: all, or those that `selects` accepts. It must use neither
+ * the store nor the values. */
+void store_delete(struct store *store, uint64_t after, uint64_t until, store_filter selects,
+                  void *context);
 bool store_save(struct store *store, const struct store_identity *identity); /* false: it is full */
 /* Returns whether writing a record of this size would block until a checkpoint has made space. */
 bool store_must_wait(struct store *store, size_t bytes);
@@ -293,9 +297,6 @@ enum { COPIES_MAX = 3, RETRY_NS = 10 * 1000000, TRANSFERS_MAX = 1024 };
 enum { ANSWER_MS = 20000 }; /* gossip mode's request timeout; requests to the dead fail sooner */
 
 #define REPAIR_NS (600 * (uint64_t)1000000000) /* interval of anti-entropy and tombstone sweeps */
-/* A tombstone prevents older versions of a deleted key from being resurrected. After this grace
- * period, which spans several anti-entropy passes, every owner has it and it can be discarded. */
-#define FORGET_NS (6 * REPAIR_NS)
 
 struct handoff {                       /* handoff.c */
     struct call call;                  /* must be first: the request in flight */
@@ -314,6 +315,11 @@ struct handoff {                       /* handoff.c */
     uint8_t done[HENGE_NO_SLOT / 8 + 1]; /* a bit for the slot of each peer that is done */
 };
 
+/* The oldest timestamp of a tombstone whose key still had a value somewhere (tombstones.c). */
+struct tombstones {
+    uint64_t needed_from, previously_needed_from; /* during this pass, and the one before */
+};
+
 enum { OPERATION_BUCKETS = 4096 };
 
 struct cluster {
@@ -328,9 +334,8 @@ struct cluster {
     bool is_over, has_failed;  /* the process must exit; with an error */
     enum henge_status failure; /* what henge returned, if that is the reason */
     /* Gossip mode: */
-    bool allows_gossip_mode;     /* the setting `mode` */
-    bool has_storage_policy;     /* the setting `ring.policy` */
-    uint64_t store_deadline_ns;  /* when an empty member stops waiting for the topology store */
+    const char *data_dir;
+    struct tombstones tombstones;
     struct buffer held[2];       /* replies that await a batch of the store, by its parity */
     struct buffer ready, unsent; /* replies to this process; those that await the send queue */
     uint64_t rollbacks;          /* store.rollbacks when held replies were last released */
@@ -342,7 +347,7 @@ struct cluster {
     struct operation_list by_key[OPERATION_BUCKETS];  /* the same, by the hash of their keys */
     struct operation_list due; /* those whose predecessors on their key have finished */
     size_t waiting_count;      /* those that await a retry */
-    size_t members_wanted;     /* configured cluster size */
+    size_t members_wanted;     /* configured cluster size; 0 unless it starts in gossip mode */
     size_t copies, quorum;     /* replicas per key; replies needed for a quorum */
     /* Managed topology: */
     struct henge_replica *replica; /* NULL without topology.store */
@@ -359,11 +364,12 @@ struct place {
     enum henge_ring_state state; /* this member's ring state */
     size_t members_count;        /* number of members that own keys, including dead ones */
     bool has_majority;           /* this member may take part in reads and writes */
+    bool is_complete;            /* this member has fetched the key */
     struct henge_route route;
 };
 
 /* Opens the node and joins the cluster. On failure, logs the reason and returns false. */
-bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t members);
+bool cluster_open(struct cluster *cluster, const struct henge_config *config);
 /* Call this when the descriptor of `events` is readable. */
 void cluster_changed(struct cluster *cluster);
 /* Does all pending work, and returns the time at which to call it again. */
@@ -373,12 +379,11 @@ enum admission cluster_execute(struct cluster *cluster, struct submission *submi
                                struct slice key, struct slice value, struct time_limits limits);
 bool cluster_is_settled(struct cluster *cluster); /* every member has all the keys that it owns */
 /* In gossip mode: */
-bool cluster_may_serve(struct cluster *cluster, uint64_t now);
+bool cluster_may_serve(struct cluster *cluster);
 bool cluster_may_drain(struct cluster *cluster);
 bool cluster_stays_in_ring(struct cluster *cluster);
 /* Leaves gossip mode if there is a topology. Call it before any work of gossip mode. */
 void cluster_follow_mode(struct cluster *cluster);
-bool cluster_has_quorum_writes(const struct cluster *cluster);
 bool cluster_is_disk_accepted(const struct cluster *cluster); /* only in gossip mode */
 struct place cluster_find(struct cluster *cluster, uint64_t hash);
 /* Returns whether the member owns the hash in the current or the next ring. */
@@ -387,9 +392,27 @@ bool cluster_is_owner(const struct henge_view *view, uint64_t hash, size_t copie
 uint64_t cluster_next_time(struct cluster *cluster);
 void cluster_saw_time(struct cluster *cluster, uint64_t time);
 
+/* --- mode.c: decides whether a member starts in gossip mode, and with how many copies --- */
+/* After a failure, these have an explanation in `reason`, which has HENGE_REASON_BYTES. */
+bool mode_check(const struct server_settings *settings, char *reason);
+/* Call it once the disk is open. It completes the node's settings for gossip mode. */
+bool mode_choose(struct cluster *cluster, struct server_settings *settings, char *reason);
+/* Fails if a live member keeps another number of copies. Call it until the member serves. */
+bool mode_check_peers(struct cluster *cluster, char *reason);
+bool mode_save(const struct cluster *cluster, char *reason); /* before it serves in gossip mode */
+bool mode_end_gossip(struct cluster *cluster);               /* false: the node has stopped */
+
+/* --- tombstones.c: drops gossip mode's tombstones once no older version can return --- */
+/* Call it for every record that arrives. `stored` is the key's local record, or NULL. */
+void tombstones_note(struct cluster *cluster, const struct record *stored,
+                     const struct record *arrived);
+void tombstones_collect(struct cluster *cluster); /* at the end of a pass of handoff.c */
+
 /* --- handoff.c: range transfers and anti-entropy in gossip mode --- */
 void handoff_turn(struct cluster *cluster);     /* call after henge_transfers_poll */
 void handoff_continue(struct cluster *cluster); /* sends the next request, if one is due */
+/* Returns whether the current pass has compared all records with that member. */
+bool handoff_has_read(const struct handoff *handoff, uint32_t slot);
 void handoff_answer(struct cluster *cluster, uint32_t slot, const struct request *request,
                     size_t size, struct buffer *reply);
 

@@ -14,9 +14,7 @@ static void take_message(void *cluster, const struct henge_message_event *event)
 
 static void measure_space(void *context, struct henge_space *space) {
     const struct cluster *cluster = context;
-    if (cluster->store.disk != NULL) {
-        disk_measure(&cluster->store, space);
-    }
+    disk_measure(&cluster->store, space);
 }
 
 bool managed_open(struct cluster *cluster, const struct henge_config *config, char *reason) {
@@ -36,7 +34,7 @@ bool managed_open(struct cluster *cluster, const struct henge_config *config, ch
                                             .messenger = cluster->messenger,
                                             .measure_space = measure_space,
                                             .may_stop = dismissal_may_stop};
-    if (cluster->allows_gossip_mode && cluster->store.slot_hash == NULL) {
+    if (cluster->transfers != NULL) {
         options.message_event = take_message;
     }
     if (cluster->store.slot_hash != NULL) {

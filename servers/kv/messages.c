@@ -28,8 +28,7 @@ static void send_reply(struct cluster *cluster, uint64_t id, const void *reply, 
 /* Returns the last batch of the store on which the reply to a request may depend. */
 static uint64_t batch_for(const struct store *store, const struct request *request, size_t size) {
     const bool has_key = request->kind != COMPARE;
-    const struct record *key =
-        has_key && store->disk != NULL ? record_read(request + 1, size - sizeof(*request)) : NULL;
+    const struct record *key = has_key ? record_read(request + 1, size - sizeof(*request)) : NULL;
     return key != NULL ? store->changed_in[record_hash(key) % STORE_STRIPES]
                        : store_last_batch(store);
 }

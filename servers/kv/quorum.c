@@ -12,10 +12,8 @@
  * therefore runs only one at a time. So that a busy key is not limited to one operation per round
  * trip, the one that runs is the last of a *batch*, and its result also answers the others.
  *
- * Of the rules under "Quorums" in docs/storage-engines.md, kv implements 1, 2, 3 and 5, and leaves
- * 4 and 6 to its operator. If two or more processes are on the minority side of a partition, they
- * can acknowledge writes until they notice it, and those are not visible until it heals. DEL counts
- * the keys that existed just before it deleted them. */
+ * kv follows the rules under "Quorums" in docs/storage-engines.md, and leaves rule 4, one change at
+ * a time, to its operator. DEL counts the keys that existed just before it deleted them. */
 #include "servers/kv/kv.h"
 
 #include <stdlib.h>
@@ -43,7 +41,6 @@ struct operation {
     size_t open_count;          /* requests in flight, across all rounds */
     /* State of the current round: */
     unsigned round;
-    bool is_asking;  /* requests are still being sent */
     bool is_waiting; /* for a retry */
     size_t needed[RINGS_COUNT], answered[RINGS_COUNT], open[RINGS_COUNT];
     size_t read, agreed; /* READ: owners that replied; those with the newest version */
@@ -104,7 +101,7 @@ static void finish(struct operation *operation, const struct result *result) {
 }
 
 static void release(struct operation *operation) {
-    if (operation->submission == NULL && operation->open_count == 0 && !operation->is_asking) {
+    if (operation->submission == NULL && operation->open_count == 0) {
         free(operation);
     }
 }
@@ -268,8 +265,8 @@ static void vote_ended(struct call *call, const struct answer *answer, size_t si
         const size_t unread = answer == NULL || is_write ? 0 : unread_size(answer, size);
         const bool is_done = answer != NULL && answer->status <= DONE_INCOMPLETE && unread == 0;
         operation->unread_size = unread > 0 ? unread : operation->unread_size;
-        /* An owner with incomplete data does not count toward a read quorum. */
-        const bool counts = is_done && (is_write || answer->status == DONE);
+        /* Among the current owners, only a complete copy counts. */
+        const bool counts = is_done && answer->status == DONE;
         operation->answered[CURRENT] += vote.owns[CURRENT] && counts;
         operation->answered[NEXT] += vote.owns[NEXT] && is_done;
         operation->open[CURRENT] -= vote.owns[CURRENT];
@@ -282,9 +279,7 @@ static void vote_ended(struct call *call, const struct answer *answer, size_t si
         } else if (is_done && !is_write) {
             take_version(operation, answer, size);
         }
-        if (!operation->is_asking) {
-            round_check(operation);
-        }
+        round_check(operation);
     }
     release(operation);
 }
@@ -299,16 +294,8 @@ static void ask(struct operation *operation, uint32_t slot, bool owns_now, bool 
     operation->open_count++;
     operation->open[CURRENT] += owns_now;
     operation->open[NEXT] += owns_next;
-    if (slot == operation->cluster->self && operation->cluster->store.disk == NULL) {
-        /* Fast path: there is no commit to wait for. */
-        struct buffer reply = {0};
-        quorum_answer(operation->cluster, request_in(message), buffer_size(message), &reply);
-        vote_ended(&vote->call, (struct answer *)buffer_bytes(&reply), buffer_size(&reply), false);
-        buffer_free(&reply);
-    } else {
-        messages_ask(operation->cluster, slot, request_in(message), buffer_size(message), ANSWER_MS,
-                     &vote->call);
-    }
+    messages_ask(operation->cluster, slot, request_in(message), buffer_size(message), ANSWER_MS,
+                 &vote->call);
 }
 
 static void round_begin(struct operation *operation) {
@@ -324,8 +311,6 @@ static void round_begin(struct operation *operation) {
     for (size_t i = 0; i < RINGS_COUNT; i++) {
         operation->answered[i] = operation->open[i] = 0;
     }
-    /* is_asking keeps the operation alive. NOLINTBEGIN(clang-analyzer-unix.Malloc) */
-    operation->is_asking = true;
     size_t next_count = route->pending_count;
     for (uint32_t i = 0; i < route->owners_count; i++) {
         const bool stays = (route->owners[i].flags & HENGE_OWNER_LEAVING) == 0;
@@ -335,8 +320,6 @@ static void round_begin(struct operation *operation) {
     for (uint32_t i = 0; i < route->pending_count; i++) {
         ask(operation, route->pending[i].slot, false, true);
     }
-    operation->is_asking = false;
-    /* NOLINTEND(clang-analyzer-unix.Malloc) */
     operation->needed[CURRENT] = quorum;
     operation->needed[NEXT] = next_count < quorum ? next_count : quorum;
     round_check(operation);
@@ -497,14 +480,13 @@ void quorum_answer(struct cluster *cluster, const struct request *request, size_
     const struct record *found = NULL;
     struct answer answer = {.status = REJECTED};
     bool omits_value = false;
-    const struct place place = cluster_find(cluster, 0);
+    const uint64_t hash = record != NULL ? record_hash(record) : 0;
+    const struct place place = cluster_find(cluster, hash);
     if (record != NULL && cluster->transfers != NULL && request->rings == place.rings &&
         place.has_majority && cluster_is_disk_accepted(cluster)) {
-        const uint64_t hash = record_hash(record);
+        answer.status = place.is_complete ? DONE : DONE_INCOMPLETE;
         found = store_find(&cluster->store, hash, record_key(record));
         if (request->kind == READ) {
-            const bool has_key = henge_transfers_has(cluster->transfers, hash - 1, hash);
-            answer.status = has_key ? DONE : DONE_INCOMPLETE;
             omits_value = record->time == VERSION_ONLY && record_value(found).size > REPLIES_MIN;
             /* One copy is in the reply, and one in a queue. */
             if (!omits_value && lacks_memory(record_value(found).size, 2)) {
@@ -516,7 +498,8 @@ void quorum_answer(struct cluster *cluster, const struct request *request, size_
             const bool is_late =
                 found != NULL && record_is_newer(found, record) && found->writer != record->writer;
             answer.next = is_late ? found->time : 0;
-            answer.status = store_put(&cluster->store, hash, record) ? DONE : STORE_FULL;
+            tombstones_note(cluster, found, record);
+            answer.status = store_put(&cluster->store, hash, record) ? answer.status : STORE_FULL;
             cluster_saw_time(cluster, record->time);
             found = NULL;
         }

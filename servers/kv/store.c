@@ -1,4 +1,4 @@
-/* store.c - the local copy of the data, in memory or on disk. */
+/* store.c - the local copy of the data, on disk, or for tests in memory. */
 #include "servers/kv/kv.h"
 
 #include <stdlib.h>
@@ -92,23 +92,24 @@ void store_scan_keys(struct store *store, uint64_t after, uint64_t until, store_
 
 /* A scan must not modify the store, so it collects a page of keys, with their hashes as `time`. */
 struct deletion {
-    const uint64_t *forget_ns;
+    store_filter selects;
+    void *context;
     struct buffer keys;
     uint64_t last_hash;
 };
 
 static enum visit collect_key(void *context, uint64_t hash, const struct record *record) {
     struct deletion *deletion = context;
-    if (deletion->forget_ns == NULL ||
-        (record->value_size == NO_VALUE && record->time <= *deletion->forget_ns)) {
+    if (deletion->selects == NULL || deletion->selects(deletion->context, hash, record)) {
         record_append(&deletion->keys, hash, 0, record_key(record), (struct slice){0});
     }
     deletion->last_hash = hash;
     return buffer_size(&deletion->keys) < DELETION_PAGE_BYTES ? KEEP : STOP;
 }
 
-void store_delete(struct store *store, uint64_t after, uint64_t until, const uint64_t *forget_ns) {
-    struct deletion deletion = {.forget_ns = forget_ns};
+void store_delete(struct store *store, uint64_t after, uint64_t until, store_filter selects,
+                  void *context) {
+    struct deletion deletion = {.selects = selects, .context = context};
     for (bool has_more = true; has_more; after = deletion.last_hash - 1) {
         const struct record *key;
         store_scan_keys(store, after, until, collect_key, &deletion);

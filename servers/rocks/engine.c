@@ -71,7 +71,6 @@ static void describe(void *self, struct buffer *text) {
     struct server_info info = member->info;
     info.is_settled &= now_ns() - member->info_ns < STALE_NS; /* worker 0 may be stalled */
     pthread_mutex_unlock(&member->info_lock);
-    info.keys = totals.keys;
     info.store_bytes = totals.bytes;
     info_describe(&info, member->replica, text);
     text->end += (size_t)snprintf(buffer_reserve(text, SECTION_BYTES), SECTION_BYTES,

@@ -32,8 +32,10 @@ class Load:
     """Clients contend for a few keys through random members. Those keys change often, so most are
     never written again, and the final reads find any write that was lost."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, weights, shares_keys=True):
         self.cluster, self.history, self.stopping = cluster, [], threading.Event()
+        self.weights = weights  # by the name of a command
+        self.shares_keys = shares_keys  # otherwise each client has its own
         self.ports = {member: member.port for member in cluster.members}  # that are serving
         self.values = itertools.count(1000000, 1000000)  # unique, even after increments
         self.threads = [threading.Thread(target=self.run, args=(number,), daemon=True)
@@ -60,10 +62,11 @@ class Load:
         dice, clients = random.Random(number), {}
         while not self.stopping.wait(0.005):
             port = dice.choice(list(self.ports.values()))
-            name = dice.choices(list(COMMANDS), [6, 3, 1, 1, 4])[0]
+            name = dice.choices(list(self.weights), self.weights.values())[0]
             newest = len(self.history) // 20 + HOT_KEYS
             is_cold = name == "get" and dice.random() < 0.3
             key = f"k{dice.randrange(0 if is_cold else newest - HOT_KEYS, newest)}"
+            key += "" if self.shares_keys else f"/{number}"
             try:
                 clients[port] = clients.get(port) or Client(port)
                 self.perform(clients[port], name, key)
@@ -88,7 +91,8 @@ class Load:
 
 class Upgrade:
     def __init__(self, cluster):
-        self.cluster, self.load = cluster, Load(cluster)
+        self.cluster = cluster
+        self.load = Load(cluster, {"get": 6, "set": 3, "setnx": 1, "del": 1, "incr": 4})
         self.load.await_progress()
 
     def start(self, member, program, **environment):
@@ -119,53 +123,9 @@ class Upgrade:
         self.cluster.settle()
 
 
-def check_new_commands(cluster, new):
-    """`new` is the only upgraded member. A command that the key's primary lacks changes nothing."""
-    client, values = new.ask, {f"mixed{number}": "1" for number in range(30)}
-    client.write(values)
-    assert client("MGET", *values) == list(values.values())
-    for key in values:
-        is_supported = client("PRIMARY", key) == new.name
-        for name, *arguments in [("SET", 2, "PX", 10**7), ("EXPIRE", 10**4)] + [
-                ("SET", 2, "XX"), ("APPEND", 2), ("DELIFEQ", 1), ("GETDEL",)] * (not is_supported):
-            assert "older version" in client(name, key, *arguments), (name, arguments)
-        if is_supported:
-            assert client("SET", key, 3, "IFEQ", 1) == "OK"
-            values[key] = "3"
-    assert set(values.values()) == {"1", "3"}
-    cluster.members[0].ask.check(values)
-
-
-def from_own_protocol(upgrade, first, second, third):
-    # With only one member of a version, all of its sources have the other.
-    upgrade.join_and_drain("kv-3", NEW)
-    upgrade.restart(third, NEW, signal.SIGKILL)
-    check_new_commands(upgrade.cluster, third)
-    upgrade.restart(first, NEW)
-    upgrade.restart(second, OLD)
-    upgrade.restart(third, OLD)  # a clean stop leaves files that 0.2.0 can open
-    upgrade.restart(third, NEW)
-    upgrade.restart(second, NEW)
-    upgrade.join_and_drain("kv-4", OLD)
-
-
-def from_replica_layer(upgrade, first, second, third):
-    upgrade.restart(third, NEW, signal.SIGKILL)
-    check_new_commands(upgrade.cluster, third)
-    # The released application runs with this library.
-    upgrade.restart(first, OLD, LD_LIBRARY_PATH=BUILD)
-    with open(f"/proc/{first.process.pid}/maps", encoding="utf-8") as maps:
-        assert f"{BUILD}/libhenge.so" in maps.read()
-    upgrade.restart(second, OLD)
-    # The released version takes writes and misses some, without maintaining the stored floor.
-    upgrade.restart(third, OLD)
-    upgrade.restart(third, NEW, signal.SIGKILL)
-    upgrade.join_and_drain("kv-3", OLD)
-
-
 def there_and_back(upgrade, first, second, third):
-    """From 0.3.0 on. The first live member is the coordinator, so each version gets to add and
-    drain a member of the other."""
+    """The first live member is the coordinator, so each version gets to add and drain a member of
+    the other."""
     expiring = [f"expiring{number}" for number in range(30)]
     for key in expiring:
         assert first.ask("set", key, 1, "ex", 10**6) == "OK"
@@ -182,9 +142,6 @@ def there_and_back(upgrade, first, second, third):
     assert all(0 < second.ask("ttl", key) <= 10**6 for key in expiring)
 
 
-UPGRADES_FROM_0_2 = {"e68fd72": from_own_protocol, "be3b84a": from_replica_layer}
-
-
 def main(directory):
     with KvCluster(OLD, directory) as cluster:
         first, second, third = cluster.members
@@ -195,7 +152,7 @@ def main(directory):
             assert first.ask("set", "large", str(number) * 2**23) == "OK"
         values["large"] = "8" * 2**23
         upgrade = Upgrade(cluster)
-        UPGRADES_FROM_0_2.get(COMMIT[:7], there_and_back)(upgrade, first, second, third)
+        there_and_back(upgrade, first, second, third)
         upgrade.load.finish()
         upgrade.load.read_everything()
         second.ask.check(values)

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """rocks_upgrade.py BUILD RELEASE: rocks opens the data of an earlier release, also after crashes
-while its records are being rewritten. That release then opens the data again, or refuses it if it
-predates inline records.
+while its records are being rewritten. That release then opens the data again.
 
 Exit code 77: the repository has no history of the released version."""
 import os
@@ -16,7 +15,6 @@ from harness.resp import encode  # noqa: E402
 from harness.waiting import until  # noqa: E402
 from release import build_release, check_libraries, libraries_of  # noqa: E402
 
-BEFORE_INLINE_RECORDS = ("be3b84a", "0c7c3da")
 KEYS = 1200
 SIZES = [1, 512, None, 513, 0, 9000, 100]  # None: the key is deleted
 
@@ -72,15 +70,6 @@ def roll(cluster, program, first_version, versions):
         restart(cluster, member, program, versions)
 
 
-def check_refusal(cluster, old_program, new_program, versions):
-    member = cluster.members[0]
-    member.stop(signal.SIGINT)
-    member.program = old_program
-    result = member.run_to_exit()
-    assert result.returncode != 0 and "has not written" in result.stderr, result
-    restart(cluster, member, new_program, versions)
-
-
 def main(old_program, new_program, directory):
     versions = {}
     with KvCluster(old_program, directory, variables={"KV_SHARDS": "2"}) as cluster:
@@ -96,10 +85,7 @@ def main(old_program, new_program, directory):
         for version in (5, 6):
             crash_while_writing(cluster, range(version % 3, KEYS, 3), version, versions)
             check(cluster, versions)
-        if COMMIT.startswith(BEFORE_INLINE_RECORDS):
-            check_refusal(cluster, old_program, new_program, versions)
-        else:
-            roll(cluster, old_program, 7, versions)
+        roll(cluster, old_program, 7, versions)
 
 
 if __name__ == "__main__":

@@ -47,7 +47,7 @@ henge_daemon_test(test_simulate TIER ci SANITIZED long)
 target_compile_definitions(test_simulate PRIVATE SIMULATE="$<TARGET_FILE:example_simulate>")
 add_dependencies(test_simulate example_simulate)
 henge_daemon_test(test_kv TIER ci SANITIZED long)
-henge_kv_variant(kv_hurried kv_hurried.c clock_gettime henge_replica_create)
+henge_kv_variant(kv_hurried kv_hurried.c clock_gettime henge_replica_create henge_transfers_create)
 target_compile_definitions(test_kv PRIVATE KV_RUN="${PROJECT_SOURCE_DIR}/examples/kv/run"
     KV_PROGRAM="$<TARGET_FILE:example_kv>" KV_HURRIED_PROGRAM="$<TARGET_FILE:kv_hurried>")
 add_dependencies(test_kv example_kv kv_hurried)

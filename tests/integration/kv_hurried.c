@@ -1,6 +1,8 @@
 /* tests/integration/kv_hurried.c - servers/kv in a hurry: its time of day passes a thousand times
- * faster, and is the same in all processes. Under a managed topology, tombstones last 2 s. */
+ * faster, and is the same in all processes. Under a managed topology, tombstones last 2 s, and in
+ * gossip mode a range is settled after 1 s. */
 #include "henge/replica.h"
+#include "henge/transfers.h"
 #include <stdint.h>
 #include <time.h>
 
@@ -20,6 +22,7 @@ int __wrap_clock_gettime(clockid_t clock, struct timespec *time_out) {
 
 #pragma GCC visibility push(default) /* libhenge-admin calls the wrapped function too */
 __typeof__(henge_replica_create) __real_henge_replica_create, __wrap_henge_replica_create;
+__typeof__(henge_transfers_create) __real_henge_transfers_create, __wrap_henge_transfers_create;
 #pragma GCC visibility pop
 
 enum henge_status __wrap_henge_replica_create(struct henge_node *node,
@@ -29,4 +32,12 @@ enum henge_status __wrap_henge_replica_create(struct henge_node *node,
     struct henge_replica_options changed = *options;
     changed.tombstone_age_s = 2;
     return __real_henge_replica_create(node, &changed, replica_out, reason_out, reason_bytes);
+}
+
+enum henge_status __wrap_henge_transfers_create(struct henge_node *node,
+                                                const struct henge_transfers_options *options,
+                                                struct henge_transfers **transfers_out) {
+    struct henge_transfers_options changed = *options;
+    changed.keep_ms = 1000;
+    return __real_henge_transfers_create(node, &changed, transfers_out);
 }

@@ -1,5 +1,7 @@
 /* tests/integration/test_kv.c - servers/kv as its users see it: three processes of
  * examples/kv/run, asked over the Redis protocol. */
+#include "tests/integration/remove_tree.h"
+
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
 #include <signal.h>
@@ -373,16 +375,21 @@ static int open_silent_seed(char *seed_out, size_t room) {
     return fd;
 }
 
+static char directory[] = "/tmp/henge-kv.XXXXXX";
+
 /* Returns its output, once it has stopped waiting for the seed. */
 static FILE *start_unjoined(const char *seed, const char *members, pid_t *pid_out) {
     char line[64] = "";
     int ends[2];
     cr_assert_eq(pipe(ends), 0);
+    cr_assert(mkdtemp(directory) != NULL);
     *pid_out = fork();
     if (*pid_out == 0) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         dup2(ends[1], STDOUT_FILENO);
         setenv("HENGE_NAME", "alone", 1);
+        setenv("HENGE_DATA_DIR", directory, 1);
+        setenv("KV_TIMEOUT_MS", "500", 1);
         setenv("HENGE_JOIN", seed, 1);
         setenv("HENGE_INSECURE", "yes", 1);
         execl(KV_PROGRAM, KV_PROGRAM, "0", members, (char *)NULL);
@@ -398,6 +405,7 @@ static void terminate(pid_t pid) {
     int status = -1;
     kill(pid, SIGTERM);
     cr_assert_eq(waitpid(pid, &status, 0), pid);
+    remove_tree(directory);
     cr_expect_eq(status, 0);
 }
 
@@ -412,7 +420,8 @@ Test(kv, a_process_that_cannot_join_yet_keeps_trying_until_it_is_ended) {
     close(silent);
 }
 
-Test(kv, a_cluster_of_one_serves_although_its_seed_is_silent) {
+/* Even with one copy, the keys may be on the members that it has yet to find. */
+Test(kv, a_process_acknowledges_nothing_while_its_seed_is_silent) {
     char seed[32];
     char line[64] = "";
     pid_t pid;
@@ -422,7 +431,7 @@ Test(kv, a_cluster_of_one_serves_although_its_seed_is_silent) {
     cr_assert(fgets(line, sizeof(line), output) != NULL);
     cr_assert_eq(sscanf(line, "pid %*d port %u\n", &port), 1, "it said: %s", line);
     FILE *link = dial(port);
-    cr_expect_str_eq(ask(link, "set key value"), "+OK");
+    cr_expect(strstr(ask(link, "set key value"), "-NOREPLICAS") != NULL, "%s", text);
     fclose(link);
     terminate(pid);
     fclose(output);

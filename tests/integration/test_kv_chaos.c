@@ -6,6 +6,8 @@
  *
  * A second test runs processes that acknowledge one write without storing it (kv_losing.c): the
  * same check must find that one. KV_SEED repeats a run's choices. */
+#include "tests/integration/remove_tree.h"
+
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -38,6 +40,7 @@ static const char *const fault_names[] = {"killed", "drained", "stopped", "cut o
 struct process {
     pid_t pid;
     FILE *output;
+    char directory[32];
     unsigned gossip_port;
     _Atomic unsigned port; /* for clients; 0: it is down */
 };
@@ -113,6 +116,8 @@ static void start(int index) {
     snprintf(zone, sizeof(zone), "zone-%d", index);
     snprintf(members, sizeof(members), "%d", PROCESSES);
     cr_assert_eq(pipe(ends), 0);
+    snprintf(process->directory, sizeof(process->directory), "/tmp/henge-kv.XXXXXX");
+    cr_assert(mkdtemp(process->directory) != NULL);
     process->pid = fork();
     if (process->pid == 0) {
         const gid_t group = FIRST_GROUP + (gid_t)index;
@@ -126,7 +131,8 @@ static void start(int index) {
         setenv("HENGE_NAME", name, 1);
         setenv("HENGE_ZONE", zone, 1);
         setenv("HENGE_JOIN", seeds, 1);
-        /* Two copies may be lost if a second process seems dead, because the machine is busy. */
+        setenv("HENGE_DATA_DIR", process->directory, 1);
+        setenv("HENGE_SUSPICION_TOLERANCE_MS", "0", 1); /* see FAULT_MS_MAX */
         setenv("HENGE_PRESET", "lan", 1);
         setenv("HENGE_INSECURE", "yes", 1);
         execl(program, program, "0", members, (char *)NULL);
@@ -156,6 +162,7 @@ static void end(int index, int signal) {
     atomic_store(&process->port, 0);
     process->gossip_port = 0;
     fclose(process->output);
+    remove_tree(process->directory);
 }
 
 /* Waits until all processes have the keys that they own. */

@@ -52,6 +52,8 @@ def exposed_ports(container):
 def create_key(project, volume):
     Container(project, "henge", "keygen", volumes={"/etc/henge": volume},
               entrypoint=["henge", "keygen", "/etc/henge/cluster.key"]).start().await_exit()
+    if volume == "kv":  # its Secret also has the clients' password
+        (project.directory / "kv/password").write_text("secret\n")
 
 
 def daemon(project):
@@ -104,12 +106,13 @@ def cluster_member(project, image):
     create_key(project, "key")
     settings = {"HENGE_KEY_FILE": "/etc/kv/cluster.key", "HENGE_BIND": "eth0:7946",
                 "HENGE_DATA_DIR": "/var/lib/kv", "HENGE_TOPOLOGY_STORE": "file:///etc/kv/topology",
-                "HENGE_TOPOLOGY_REPLICAS": "1", "HENGE_TOPOLOGY_INIT_MEMBERS": "1",
-                "KV_MODE": "managed"}
+                "HENGE_TOPOLOGY_REPLICAS": "1", "HENGE_TOPOLOGY_INIT_MEMBERS": "1"}
     password = {"SINGLE_MEMBER_PASSWORD": "secret"}
     fails(member(settings | password), 2, "cannot be combined")
     fails(member({"HENGE_DATA_DIR": "/var/lib/kv"} | password), 1, "cannot start")
-    server = member(settings).start()
+    fails(member(settings), 1, "requires no credentials")
+    (project.directory / "key/password").write_text("secret\n")
+    server = member(settings | {"KV_PASSWORD_FILE": "/etc/kv/password"}).start()
     check_store([server])
     server.terminate()
     assert "single member" not in server.log()
@@ -120,7 +123,10 @@ def cluster_member(project, image):
 def check_store(members):
     for count, member in enumerate(members, 1):
         member.await_log("port 6379")
+        password = member.execute("cat", member.environment["KV_PASSWORD_FILE"]).stdout.strip()
         with Client(6379, member.host) as client:
+            assert client("incr", "visits").startswith("-NOAUTH")
+            assert client("auth", password) == "OK"
             assert (reply := client("incr", "visits")) == count, reply
 
 

@@ -1,9 +1,10 @@
 # Three kv members in three zones on one machine, for development. Clients connect to 127.0.0.1:6379
-# without a password, and the status page is at http://127.0.0.1:7980/.
+# with the password that the first run generates, and the status page is at http://127.0.0.1:7980/.
 #
 #     docker build -f examples/kv/deploy/Dockerfile -t kv .
 #     docker compose -f examples/kv/deploy/compose.yaml up -d
 #     docker compose -f examples/kv/deploy/compose.yaml exec kv1 henge status
+#     docker compose -f examples/kv/deploy/compose.yaml exec kv1 cat /etc/kv/password
 name: kv
 
 x-member: &member
@@ -11,7 +12,7 @@ x-member: &member
   pull_policy: never
   environment:
     KV_PORT: "6379"
-    KV_MODE: managed
+    KV_PASSWORD_FILE: /etc/kv/password
     KV_SIGTERM: stop
     HENGE_BIND: eth0:7946
     HENGE_HTTP: 0.0.0.0:7980
@@ -33,7 +34,13 @@ services:
   keygen:
     image: kv
     pull_policy: never
-    command: [sh, -c, "test -e /etc/kv/cluster.key || henge keygen /etc/kv/cluster.key"]
+    command:
+      - sh
+      - -ec
+      - |
+        umask 077
+        test -e /etc/kv/cluster.key || henge keygen /etc/kv/cluster.key
+        test -s /etc/kv/password || head -c 24 /dev/urandom | basenc --base16 >/etc/kv/password
     volumes: ["shared:/etc/kv"]
   kv1:
     <<: *member

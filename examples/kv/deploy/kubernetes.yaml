@@ -150,8 +150,7 @@ spec:
           env:
             # By default SIGTERM drains the member, so every update would move its data out and back.
             - {name: KV_SIGTERM, value: stop}
-            # Members that start without their volumes must not form a new cluster in gossip mode.
-            - {name: KV_MODE, value: managed}
+            - {name: KV_PASSWORD_FILE, value: /etc/kv/password}
             - {name: HENGE_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             # Kubernetes 1.35 copies this label from the node.
             - name: HENGE_ZONE

@@ -86,6 +86,9 @@ static bool has_only(struct slice text, int (*is_of_class)(int byte)) {
 }
 
 static bool looks_like_markup(struct slice line) {
+    const char *colon = memchr(line.bytes, ':', line.size);
+    const struct slice head = {line.bytes,
+                               colon != NULL ? (size_t)(colon - line.bytes) : line.size};
     static const char *const prefixes[] = {";",         "//",        "/*",           "<!--",
                                            "---",       "- ",        "```",          "export ",
                                            "password=", "password:", "requirepass ", "user "};
@@ -94,15 +97,12 @@ static bool looks_like_markup(struct slice line) {
             return true;
         }
     }
-    return is_enclosed(line, '[', ']') || has_only(line, ispunct) || contains(line, " = ") ||
+    return is_enclosed(line, '[', ']') || has_only(line, ispunct) || contains(head, " = ") ||
            resp_is_word(line, "password") || resp_is_word(line, "user:password");
 }
 
 /* The result is logged, so it never quotes the line. */
 static const char *doubt_about(struct slice line, struct slice password) {
-    if (looks_like_markup(line)) {
-        return "looks like a heading, a comment or a setting, but anyone who sends it can log in; if it is not a password, remove it or start it with #";
-    }
     if (is_enclosed(password, '"', '"') || is_enclosed(password, '\'', '\'')) {
         return "has quotes, which count as part of the password";
     }
@@ -137,6 +137,9 @@ static const char *add_line(struct passwords *passwords, struct slice saved, siz
     const struct login shown = login_of(line, visible), literal = login_of(saved, without_spaces);
     if (shown.user.size == 0 || shown.password.size == 0) {
         return "expected PASSWORD or USER:PASSWORD";
+    }
+    if (looks_like_markup(line)) {
+        return "it looks like a heading, a comment or a setting, with which anyone could log in; remove it or start it with #, or if it is a password, write it as default:PASSWORD";
     }
     if (line.size > LINE_BYTES_MAX || passwords->count == PASSWORDS_MAX) {
         return "the limit is 256 passwords of 4,096 bytes each";

@@ -43,13 +43,12 @@ static void run_dbsize(struct session *session, const struct command *command) {
     resp_write_number(replies_now(&session->replies), ':', engine->count_keys(engine->self));
 }
 
-/* Monitoring tools ask for ALL, and need the three parts that Redis has in this field. Programs
- * written for earlier releases expect only the first, so the engine's line still follows. */
-static void describe_keyspace(const struct engine *engine, struct buffer *text) {
+/* Monitoring tools ask for ALL, and need the three parts that Redis has in this field. */
+static void describe_keyspace(const struct engine *engine, bool is_all, struct buffer *text) {
     char section[128];
-    const int size = snprintf(section, sizeof(section),
-                              "# Keyspace\r\ndb0:keys=%" PRIu64 ",expires=-1,avg_ttl=0\r\n",
-                              (uint64_t)engine->count_keys(engine->self));
+    const int size =
+        snprintf(section, sizeof(section), "# Keyspace\r\ndb0:keys=%" PRIu64 "%s\r\n",
+                 (uint64_t)engine->count_keys(engine->self), is_all ? ",expires=-1,avg_ttl=0" : "");
     buffer_append(text, section, (size_t)size);
 }
 
@@ -57,10 +56,9 @@ static void run_info(struct session *session, const struct command *command) {
     const struct engine *engine = &session->clients->engine;
     struct buffer text = {0};
     statistics_describe(session, &text);
-    if (command->count > 1 && resp_is_word(command->arguments[1], "all")) {
-        describe_keyspace(engine, &text);
-    }
     engine->describe(engine->self, &text);
+    describe_keyspace(engine, command->count > 1 && resp_is_word(command->arguments[1], "all"),
+                      &text);
     routing_describe(session->clients->routing, &text);
     credentials_describe(&text);
     resp_write_value(replies_now(&session->replies), buffer_bytes(&text), buffer_size(&text));
@@ -124,7 +122,8 @@ enum {
     RUNS_IN_TRANSACTION = SIGNATURE_FLAGS_END, /* instead of being queued */
     NO_AUTH = 2 * RUNS_IN_TRANSACTION,
     SCRIPT = 2 * NO_AUTH,
-    READ_ONLY = 2 * SCRIPT
+    READ_ONLY = 2 * SCRIPT,
+    USES_DATA = 2 * READ_ONLY /* although it names no key */
 };
 
 static void run_command(struct session *session, const struct command *command);
@@ -143,16 +142,16 @@ static const struct definition {
     {{"discard", 1, 1, RUNS_IN_TRANSACTION}, transactions_discard},
     {{"watch", 2, ANY, MANY_KEYS | RUNS_IN_TRANSACTION}, transactions_watch},
     {{"unwatch", 1, 1, 0}, transactions_unwatch},
-    {{"script", 2, ANY, 0}, scripts_script},
-    {{"keys", 2, 2, 0}, sweeps_keys},
-    {{"flushdb", 1, ANY, 0}, sweeps_flushdb},
-    {{"flushall", 1, ANY, 0}, sweeps_flushall},
-    {{"scan", 2, ANY, 0}, scans_scan},
-    {{"export", 2, ANY, 0}, scans_export},
+    {{"script", 2, ANY, USES_DATA}, scripts_script},
+    {{"keys", 2, 2, USES_DATA}, sweeps_keys},
+    {{"flushdb", 1, ANY, USES_DATA}, sweeps_flush_keys},
+    {{"flushall", 1, ANY, USES_DATA}, sweeps_flush_keys},
+    {{"scan", 2, ANY, USES_DATA}, scans_scan},
+    {{"export", 2, ANY, USES_DATA}, scans_export},
     {{"ping", 1, 2, 0}, run_ping},
     {{"echo", 2, 2, 0}, run_echo},
     {{"time", 1, 1, 0}, run_time},
-    {{"dbsize", 1, 1, 0}, run_dbsize},
+    {{"dbsize", 1, 1, USES_DATA}, run_dbsize},
     {{"info", 1, ANY, 0}, run_info},
     {{"primary", 2, 2, 0}, run_primary},
     {{"command", 1, ANY, 0}, run_command},
@@ -189,6 +188,10 @@ static const struct signature *find(struct slice name) {
 
 static bool is_on_keys(const struct signature *signature) {
     return (signature->flags & (READS | WRITES)) != 0;
+}
+
+static bool uses_data(const struct signature *signature) {
+    return (signature->flags & (READS | WRITES | MANY_KEYS | SCRIPT | USES_DATA)) != 0;
 }
 
 static size_t commands_count(void) {
@@ -307,6 +310,12 @@ void command_run(struct session *session, const struct command *command) {
         reject(session, signature, command);
     } else if (session->needs_password && (signature->flags & NO_AUTH) == 0) {
         session_reply(session, NO_PASSWORD_ERROR);
+    } else if (session->wants_other_database && uses_data(signature)) {
+        /* A client that has ignored the error would share its keys with other applications. */
+        session_reply(
+            session,
+            "-ERR this connection's SELECT was refused, because kv has only database 0; configure the client to use that one, with a prefix for its keys; nothing was changed");
+        transactions_note_error(session);
     } else if (session->transaction.state == QUEUING &&
                (signature->flags & RUNS_IN_TRANSACTION) == 0) {
         transactions_queue(session, signature, command);

@@ -12,14 +12,6 @@
 enum { DIGITS_BYTES = 24 };
 
 /* --- Results --- */
-static enum outcome outcome_of_update(enum operation_kind kind, const struct henge_result *result) {
-    /* A primary that predates INCR_BY skips it, and reports success without a value. */
-    if (result->code == CODE_OK) {
-        return kind == INCR_BY && result->value == NULL ? NEEDS_UPGRADE : SUCCEEDED;
-    }
-    return change_outcome(result->code);
-}
-
 static enum outcome outcome_of_failure(enum henge_status status) {
     return status == HENGE_FULL          ? FULL
            : status == HENGE_UNSUPPORTED ? NEEDS_UPGRADE
@@ -38,7 +30,7 @@ static struct result result_of(enum operation_kind kind, const struct henge_resu
     if (result->outcome == HENGE_NOT_EXECUTED) {
         return (struct result){.outcome = outcome_of_failure(result->status)};
     }
-    return (struct result){.outcome = kind >= SET_NX ? outcome_of_update(kind, result) : SUCCEEDED,
+    return (struct result){.outcome = kind >= SET_NX ? change_outcome(result->code) : SUCCEEDED,
                            .existed = result->existed,
                            .is_applied =
                                kind == SET_NX ? !result->existed : result->code == CODE_OK,

@@ -2,8 +2,6 @@
 #include "servers/frontend/access/credentials.h"
 #include "servers/frontend/access/passwords.h"
 
-#include <stdatomic.h>
-
 enum { NAME_BYTES_MAX = 1024, NEWCOMER_COMMANDS_MAX = 256 };
 
 static const char bad_name[] =
@@ -162,33 +160,14 @@ void session_client(struct session *session, const struct command *command) {
     }
 }
 
-/* Some clients ignore a refused SELECT, and then share database 0 without knowing it. */
-static atomic_size_t misplaced_sessions;
-static atomic_bool has_refused_select;
-
-static void set_wants_other_database(struct session *session, bool wants) {
-    if (wants) {
-        atomic_store_explicit(&has_refused_select, true, memory_order_relaxed);
-    }
-    atomic_fetch_add_explicit(&misplaced_sessions, (size_t)wants - session->wants_other_database,
-                              memory_order_relaxed);
-    session->wants_other_database = wants;
-}
-
-bool sessions_want_other_database(void) {
-    return atomic_exchange_explicit(&has_refused_select, false, memory_order_relaxed) ||
-           atomic_load_explicit(&misplaced_sessions, memory_order_relaxed) > 0;
-}
-
 void session_select(struct session *session, const struct command *command) {
     const bool exists = resp_is_word(command->arguments[1], "0");
-    set_wants_other_database(session, !exists);
+    session->wants_other_database = !exists;
     session_reply(session,
                   exists ? "+OK" : "-ERR DB index is out of range; kv has only database 0");
 }
 
 void session_close(struct session *session) {
-    set_wants_other_database(session, false);
     buffer_free(&session->name);
 }
 

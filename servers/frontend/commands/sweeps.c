@@ -152,18 +152,7 @@ static void flush(struct session *session, const struct command *command, size_t
     }
 }
 
-void sweeps_flushdb(struct session *session, const struct command *command) {
-    /* The client has ignored the error, and does not mean to delete the keys of database 0. */
-    if (session->wants_other_database) {
-        session_reply(
-            session,
-            "-ERR this connection's SELECT was refused, so FLUSHDB would delete the keys of database 0; configure the client to use that one; nothing was changed");
-    } else {
-        flush(session, command, 1, DELETE_KEYS);
-    }
-}
-
-void sweeps_flushall(struct session *session, const struct command *command) {
+void sweeps_flush_keys(struct session *session, const struct command *command) {
     flush(session, command, 1, DELETE_KEYS);
 }
 

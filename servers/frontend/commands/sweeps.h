@@ -8,8 +8,7 @@
 #include "servers/frontend/frontend.h"
 
 void sweeps_keys(struct session *session, const struct command *command);
-void sweeps_flushdb(struct session *session, const struct command *command);
-void sweeps_flushall(struct session *session, const struct command *command);
+void sweeps_flush_keys(struct session *session, const struct command *command);
 void sweeps_flush_scripts(struct session *session,
                           const struct command *command); /* SCRIPT FLUSH */
 #endif

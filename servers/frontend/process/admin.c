@@ -20,7 +20,7 @@ static enum henge_status check_serving(void *context, char *reason_out, size_t r
     const struct server_admin *admin = context;
     const char *why =
         admin->replica != NULL
-            ? "it does not accept clients until the cluster has formed; without data, it also waits for the topology store"
+            ? "it does not accept clients until the cluster has formed; without data, it also waits for a topology"
             : "it does not accept clients until the cluster has formed";
     return admin->is_serving ? HENGE_OK : refuse(why, reason_out, reason_bytes);
 }

@@ -27,7 +27,7 @@ struct backend_worker {
  * server decides when to serve, and a stop has no primaries to hand over. */
 struct backend_gossip_mode {
     bool (*is_active)(void *self); /* once it is false, it stays false */
-    bool (*may_serve)(void *self, uint64_t now);
+    bool (*may_serve)(void *self);
     bool (*may_drain)(void *self);     /* it has keys, and other members can take them */
     bool (*stays_in_ring)(void *self); /* it keeps its keys while it is stopped */
 };

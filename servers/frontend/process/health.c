@@ -139,21 +139,6 @@ static void check_clients_near_limit(const struct inputs *inputs, struct report 
     }
 }
 
-/* --- Databases --- */
-static void check_database_refused(const struct inputs *inputs, struct report *out) {
-    static uint64_t until_ns;
-    if (sessions_want_other_database()) {
-        until_ns = inputs->now_ns + REJECTION_HOLD_NS;
-    }
-    if (inputs->now_ns < until_ns) {
-        CAUSE(
-            out,
-            "a client has asked for a database other than 0, which is the only one; if it ignores the error, as ioredis does, it shares its keys with all other applications");
-        out->remedy =
-            "configure each application with database 0, and a distinct prefix for its keys";
-    }
-}
-
 /* --- Reporting --- */
 static const struct rule {
     const char *name;
@@ -165,7 +150,6 @@ static const struct rule {
     {"kv.credentials_not_applied", HENGE_SEVERITY_WARNING, check_credentials_not_applied},
     {"kv.certificate_expiring", HENGE_SEVERITY_WARNING, check_certificate_expiring},
     {"kv.clients_near_limit", HENGE_SEVERITY_WARNING, check_clients_near_limit},
-    {"kv.database_refused", HENGE_SEVERITY_WARNING, check_database_refused},
 };
 
 enum { RULES = sizeof(rules) / sizeof(rules[0]) };

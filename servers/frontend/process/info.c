@@ -11,7 +11,7 @@ void info_describe(const struct server_info *info, const struct henge_replica *r
                    struct buffer *text) {
     const struct henge_topology_status *status = &info->topology;
     char section[2048];
-    int size =
+    const int size =
         snprintf(section, sizeof(section),
                  "store_bytes:%" PRIu64 "\r\nbuffer_bytes:%zu\r\n"
                  "# Cluster\r\nname:%s\r\nmembers:%zu\r\nsettled:%d\r\n"
@@ -22,8 +22,6 @@ void info_describe(const struct server_info *info, const struct henge_replica *r
                  henge_store_health_text(status->store));
     buffer_append(text, section, (size_t)size);
     replicated_describe(replica, text);
-    size = snprintf(section, sizeof(section), "# Keyspace\r\ndb0:keys=%" PRIu64 "\r\n", info->keys);
-    buffer_append(text, section, (size_t)size);
 }
 
 void info_name_primary(struct henge_reader *reader, bool uses_slots, struct slice key,

@@ -11,7 +11,7 @@ struct server_info {
     size_t members; /* that own keys */
     bool is_settled;
     struct henge_topology_status topology; /* its strings are not used */
-    uint64_t keys, store_bytes;
+    uint64_t store_bytes;
 };
 
 /* Continues the section Memory. `replica` is NULL without a topology store. */

@@ -5,6 +5,7 @@
 #include "servers/frontend/routing/endpoints.h"
 
 #include <errno.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -25,6 +26,35 @@ static struct endpoint_options endpoint_options_of(const struct server_settings 
                                      port_or_zero(settings->announce_cluster_port)};
 }
 
+static bool is_loopback(const struct henge_address *address) {
+    return address->family == 6
+               ? memcmp(address->bytes, &in6addr_loopback, sizeof(in6addr_loopback)) == 0
+               : address->bytes[0] == IN_LOOPBACKNET;
+}
+
+/* Other machines must authenticate, unless the operator has opted out. */
+static bool check_exposure(const struct server_settings *settings, char *reason) {
+    const struct endpoint_options options = endpoint_options_of(settings);
+    struct henge_address address;
+    if (settings->password_file[0] != '\0' || settings->tls_client_ca_file[0] != '\0' ||
+        settings->insecure_clients == CLIENTS_ARE_TRUSTED || settings->config.insecure != 0) {
+        return true;
+    }
+    if (!endpoint_resolve(&options, &settings->config, &address, reason)) {
+        return false;
+    }
+    if (!is_loopback(&address)) {
+        snprintf(
+            reason, HENGE_REASON_BYTES,
+            "other machines could read and delete all data through the client port, because "
+            "it is not on loopback and requires no credentials. Set password_file "
+            "(KV_PASSWORD_FILE) or tls_client_ca_file, or client_bind = 127.0.0.1. On a "
+            "trusted network, you can set insecure_clients = yes (KV_INSECURE_CLIENTS) instead");
+        return false;
+    }
+    return true;
+}
+
 bool ports_check(const struct server_settings *settings, char *reason) {
     const struct henge_config *config = &settings->config;
     if (settings_use_slots(settings) && config->topology_store[0] == '\0') {
@@ -35,7 +65,8 @@ bool ports_check(const struct server_settings *settings, char *reason) {
     }
     const struct credential_files files = credential_files_of(settings);
     const struct endpoint_options options = endpoint_options_of(settings);
-    return endpoint_check(&options, reason) && credentials_check(&files, reason);
+    return endpoint_check(&options, reason) && credentials_check(&files, reason) &&
+           check_exposure(settings, reason);
 }
 
 struct ports ports_of(const struct server_settings *settings) {

@@ -151,15 +151,14 @@ static void look_for_topology(struct worker_thread *worker) {
 }
 
 /* Clients wait in the backlog until there is a topology, or gossip mode is ready for them. */
-static void serve_if_ready(struct worker_thread *worker, uint64_t now) {
+static void serve_if_ready(struct worker_thread *worker) {
     const struct process *process = worker->process;
     const bool gossips = is_in_gossip_mode(process);
     if (!gossips) {
         look_for_topology(worker);
     }
-    if (!worker->is_serving &&
-        (gossips ? process->backend->gossip_mode->may_serve(process->self, now)
-                 : worker->has_topology)) {
+    if (!worker->is_serving && (gossips ? process->backend->gossip_mode->may_serve(process->self)
+                                        : worker->has_topology)) {
         worker->is_serving = true;
         listeners_start(&worker->loop.listeners, worker->loop.epoll);
     }
@@ -199,7 +198,7 @@ static enum henge_status iterate(struct worker_thread *worker) {
         return status;
     }
     if (!worker->has_topology && !dismissal_has_begun()) {
-        serve_if_ready(worker, now);
+        serve_if_ready(worker);
     }
     if (worker->index == 0) {
         supervise(process, now);
@@ -354,7 +353,8 @@ static void close_workers(const struct process *process, const struct timespec *
 static enum henge_status leave_cluster(const struct process *process) {
     const bool stays = is_in_gossip_mode(process) && !process->admin.is_leaving &&
                        process->backend->gossip_mode->stays_in_ring(process->self);
-    return stays ? HENGE_OK : henge_node_leave(process->member.node, LEAVE_MS);
+    return stays ? henge_node_prepare_restart(process->member.node, LEAVE_MS)
+                 : henge_node_leave(process->member.node, LEAVE_MS);
 }
 
 /* Takes the result of run_worker_0, and returns the exit code. */

@@ -10,6 +10,7 @@
 enum server_kind { SERVER_KV = 1, SERVER_ROCKS = 2 };
 enum { MODE_AUTO, MODE_MANAGED };
 enum { SIGTERM_DRAINS, SIGTERM_STOPS };
+enum { CLIENTS_NEED_CREDENTIALS, CLIENTS_ARE_TRUSTED };
 enum { SCRIPTS_ON, SCRIPTS_OFF };
 enum { MULTI_REFUSES, MULTI_PIPELINES };
 
@@ -20,6 +21,7 @@ struct server_settings {
     const char *client_bind, *announce_host;
     uint64_t announce_port, announce_cluster_port;
     const char *password_file, *tls_cert_file, *tls_key_file, *tls_client_ca_file;
+    uint64_t insecure_clients;
     uint64_t mode, sigterm, exit_code_on_conflict;
     uint64_t scripts, multi_across_keys;
     uint64_t timeout_ms, delay_ms_max, stream_mb, sizes_mb;
@@ -32,7 +34,7 @@ struct server_settings {
     /* Not in the table: */
     struct henge_config config;
     const char *control, *http, *remote; /* for struct henge_admin_options */
-    size_t members;                      /* the second argument, for kv's gossip mode */
+    size_t members;                      /* the second argument, for kv's gossip mode; or 0 */
     int ready_fd;                        /* -1: none */
     bool is_standalone;                  /* see standalone.h */
     bool validates;                      /* check the settings, and call settings_validate */

@@ -21,16 +21,16 @@
     "the current one, or in --data-dir.\n\n"                                                       \
     "These are the most common options. Use --help-all for the rest, and for environment "         \
     "variables, signals and exit codes."
-#define FULL_HELP                                                                                  \
-    "Runs one member of a replicated key-value store that speaks the Redis protocol.\v"            \
-    "Every setting can also be given in the config file (timeout_ms = 5000) or in the "            \
-    "environment. The variables of the settings under Server start with KV_ (KV_TIMEOUT_MS), and " \
-    "all others with HENGE_ (HENGE_ZONE). Flags override the environment, which overrides the "    \
-    "file. KV_CONFIG names the config file. MEMBERS is the cluster size in gossip mode.\n\n"       \
-    "On SIGINT, the member hands over its primaries and exits. On SIGTERM, it first moves its "    \
-    "keys to the others, unless sigterm is stop. A second signal exits immediately.\n\n"           \
-    "With the arguments 'salvage DATA_DIR FILE', it exports the intact keys of a stopped member "  \
-    "for redis-cli --pipe, and exits with 3 if it has met damage.\n\n"                             \
+#define FULL_HELP                                                                                               \
+    "Runs one member of a replicated key-value store that speaks the Redis protocol.\v"                         \
+    "Every setting can also be given in the config file (timeout_ms = 5000) or in the "                         \
+    "environment. The variables of the settings under Server start with KV_ (KV_TIMEOUT_MS), and "              \
+    "all others with HENGE_ (HENGE_ZONE). Flags override the environment, which overrides the "                 \
+    "file. KV_CONFIG names the config file. MEMBERS is the cluster size in gossip mode, which requires it.\n\n" \
+    "On SIGINT, the member hands over its primaries and exits. On SIGTERM, it first moves its "                 \
+    "keys to the others, unless sigterm is stop. A second signal exits immediately.\n\n"                        \
+    "With the arguments 'salvage DATA_DIR FILE', it exports the intact keys of a stopped member "               \
+    "for redis-cli --pipe, and exits with 3 if it has met damage.\n\n"                                          \
     "Exit codes: 0 clean exit, 2 invalid usage, config file or KV_ variable, 1 any other failure."
 
 static void defaults_set(struct admin_options *options) {
@@ -102,7 +102,8 @@ static const char *yes_or_no(const char *text) {
 
 /* Returns the choice among `words`, which have the form "a | b", or NULL. */
 static const char *choice_find(const char *text, const char *words, uint64_t *index_out) {
-    text = strcmp(words, "yes | no") == 0 ? yes_or_no(text) : text;
+    text =
+        strcmp(words, "yes | no") == 0 || strcmp(words, "no | yes") == 0 ? yes_or_no(text) : text;
     for (*index_out = 0; *words != '\0'; ++*index_out) {
         const size_t bytes = strcspn(words, " ");
         if (strlen(text) == bytes && strncasecmp(text, words, bytes) == 0) {
@@ -151,10 +152,6 @@ static void value_parse(const struct setting_row *row, struct program_value *val
     uint64_t number = SETTING_UNSET;
     const char *text = value->text;
     const char *fallback = row->type == SETTING_CHOICE ? row->form : row->fallback;
-    if (row->needs_data_dir && options.config.data_dir[0] == '\0' && text[0] != '\0') {
-        server_log(HENGE_LOG_WARN, "%s is ignored without data_dir", value->origin);
-        value->text[0] = '\0';
-    }
     if (text[0] == '\0' && fallback != NULL) {
         snprintf(value->text, sizeof(value->text), "%.*s", (int)strcspn(fallback, " "), fallback);
     }
@@ -192,7 +189,7 @@ static bool is_standalone(void) {
 static void arguments_parse(struct server_settings *settings) {
     const char *port = loader.flags.arguments[0], *members = loader.flags.arguments[1];
     struct program_value *value = &loader.values[program_setting_find(&program, "port")];
-    uint64_t count = 1;
+    uint64_t count = 0;
     if (port != NULL) {
         snprintf(value->text, sizeof(value->text), "%s", port[0] != '\0' ? port : "0");
         snprintf(value->origin, sizeof(value->origin), "PORT");

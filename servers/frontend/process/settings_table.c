@@ -24,13 +24,12 @@ const struct setting_row setting_rows[] = {
     {TEXT(client_bind, "IP address or host name"),
      .description = "Address of the client ports, if it is not that of bind. Set it to serve "
                     "clients on another network than the cluster's, or to 0.0.0.0 for all. "
-                    "Upgrade all members first if clients use SCAN on the cluster port. A single "
+                    "A single "
                     "member accepts it only as a flag, together with password_file and data_dir."},
     {TEXT(announce_host, "IP address or host name"),
      .description = "Host at which cluster clients are told to reach this member, in MOVED and "
                     "CLUSTER replies. Set it behind NAT, or to the name in the TLS certificate. "
-                    "The default is a specific client_bind, or else the advertised address. "
-                    "Members of earlier releases ignore it."},
+                    "The default is a specific client_bind, or else the advertised address."},
     {NUMBER(announce_port, 1, UINT16_MAX),
      .description = "Port that is announced in place of port, if NAT maps it to another."},
     {NUMBER(announce_cluster_port, 1, UINT16_MAX),
@@ -49,10 +48,14 @@ const struct setting_row setting_rows[] = {
     {PATH(tls_client_ca_file),
      .description = "Requires clients to present a certificate from one of the CAs in this PEM "
                     "file, in addition to any password."},
+    {CHOICE(insecure_clients, "no | yes"),
+     .description = "Lets a member of a cluster serve clients on an address other than loopback "
+                    "without password_file or tls_client_ca_file. Anyone who reaches the port can "
+                    "then read and delete all data. The setting insecure implies it."},
     {CHOICE(mode, "auto | managed"), .only = SERVER_KV,
-     .description = "With auto, a member that has no topology serves in gossip mode. Set managed "
-                    "in every managed cluster, or members that start without their volumes can "
-                    "form an empty one."},
+     .description = "With managed, the member never serves in gossip mode, even if it has MEMBERS "
+                    "and data from that mode. Set it to start a member that has missed the "
+                    "conversion of its cluster, without MEMBERS."},
     {CHOICE(sigterm, "drain | stop"),
      .description = "Whether SIGTERM moves this member's keys to the others, or only hands over "
                     "its primaries, as SIGINT does. Set stop under a service manager, or every "
@@ -90,7 +93,7 @@ const struct setting_row setting_rows[] = {
     {NUMBER(sizes_mb, 1, MOST), .fallback = "256",
      .description = "Limit of a cache that spares writes a lookup, in MiB. The default suits "
                     "about 25 million keys."},
-    {NUMBER(map_mb, 1, MOST), .fallback = "65536", .only = SERVER_KV, .needs_data_dir = true,
+    {NUMBER(map_mb, 1, MOST), .fallback = "65536", .only = SERVER_KV,
      .description = "Maximum size of the LMDB file, in MiB. Raise it for more data; it reserves "
                     "only address space."},
     {NUMBER(shards, 1, HENGE_SHARDS_MAX), .fallback = "1", .only = SERVER_ROCKS,

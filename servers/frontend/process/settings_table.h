@@ -13,7 +13,6 @@ struct setting_row {
     uint64_t min, max;
     const char *fallback;  /* the default; NULL: none, or the first word of a choice */
     enum server_kind only; /* 0: both servers have it */
-    bool needs_data_dir;   /* it is ignored without one */
     const char *description;
 };
 

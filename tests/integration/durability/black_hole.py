@@ -37,7 +37,8 @@ def settle(members):
 
 def run(program):
     settings = {"TOPOLOGY_STORE": "file:///run/topology", "TOPOLOGY_INIT_MEMBERS": 3}
-    members = [Kv(number, program, 3, 0, settings | {"CONTROL": f"/run/n{number}.sock"})
+    members = [Kv(number, program, 3, 0, settings | {"CONTROL": f"/run/n{number}.sock",
+                                                     "DATA_DIR": os.path.abspath(f"n{number}")})
                for number in (1, 2, 3)]
     for member in members:
         member.spawn(members, 7001, 3)

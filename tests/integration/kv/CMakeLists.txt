@@ -41,7 +41,7 @@ henge_kv_test(backpressure example_kv TIER ci)
 henge_kv_test(damage example_kv TIER ci)
 henge_kv_test(full example_kv TIER ci SANITIZED long)
 henge_kv_test(reboot example_kv TIER ci SANITIZED long)
-henge_kv_test(in_memory example_kv TIER ci SANITIZED long)
+henge_kv_test(refills example_kv TIER ci SANITIZED long)
 henge_kv_test(replacement example_kv TIER ci SANITIZED long)
 henge_kv_test(outage example_kv TIER ci SANITIZED long)
 henge_kv_test(conversion example_kv TIER ci SANITIZED long)
@@ -75,7 +75,11 @@ henge_integration_test(kv_gossip_replacement TIER ci SANITIZED long
     SCRIPT gossip_replacement.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_integration_test(kv_gossip_storage TIER ci SANITIZED long
     SCRIPT gossip_storage.py ARGUMENTS $<TARGET_FILE:example_kv>)
-henge_waits(10 kv_gossip_replacement kv_gossip_storage)
+henge_integration_test(kv_gossip_copies TIER ci SANITIZED long
+    SCRIPT gossip_copies.py ARGUMENTS $<TARGET_FILE:example_kv>)
+henge_integration_test(kv_gossip_tombstones TIER ci SANITIZED long
+    SCRIPT gossip_tombstones.py ARGUMENTS $<TARGET_FILE:kv_hurried>)
+henge_waits(10 kv_gossip_replacement kv_gossip_storage kv_gossip_copies kv_gossip_tombstones)
 henge_integration_test(kv_deployment TIER ci SANITIZED long
     SCRIPT deployment.py ARGUMENTS $<TARGET_FILE:example_kv> restart)
 henge_waits(30 kv_deployment)

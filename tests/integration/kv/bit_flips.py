@@ -179,7 +179,7 @@ class Experiment:
 
 
 def main(program, flips=200, seed=1):
-    os.environ.update(KV_MODE="managed", KV_TIMEOUT_MS="1000")
+    os.environ.update(KV_TIMEOUT_MS="1000")
     outcomes = collections.defaultdict(collections.Counter)
     with tempfile.TemporaryDirectory(prefix="henge-flips.") as directory, \
             KvCluster(os.path.abspath(program), directory) as cluster:

@@ -118,7 +118,7 @@ def http(member):
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch, \
-            KvCluster(os.path.abspath(sys.argv[1]), scratch, DATA_DIR="") as cluster:
+            KvCluster(os.path.abspath(sys.argv[1]), scratch) as cluster:
         for check in (handshakes, nulls, increments, transactions, bulk_load, wrong_lengths, http):
             for process in cluster.members:  # on the primary, and forwarded to it
                 check(process)

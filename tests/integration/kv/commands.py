@@ -187,8 +187,7 @@ def moving_slots(program, directory):
 
 
 def gossip(program, directory):
-    with KvCluster(program, directory, DATA_DIR=None, TOPOLOGY_STORE=None,
-                   TOPOLOGY_INIT_MEMBERS=None) as cluster:
+    with KvCluster(program, directory, TOPOLOGY_STORE=None, TOPOLOGY_INIT_MEMBERS=None) as cluster:
         client = cluster.members[0].ask
         plain_commands(client)
         many_keys(client)

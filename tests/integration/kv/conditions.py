@@ -148,12 +148,6 @@ def clients(program, directory):
             assert readiness(port) == 200
         await_conditions(member)
 
-        with member.client() as client:  # like ioredis, it carries on after the error
-            assert "only database 0" in client("select", 1) and client("set", "k", 1) == "OK"
-            await_conditions(member, database_refused="other than 0")
-            assert client("flushdb").is_definite and client("get", "k") == "1"
-        await_conditions(member)
-
         # Descriptors can also run out below the client limit.
         limits = resource.prlimit(member.child.pid, resource.RLIMIT_NOFILE)
         resource.prlimit(member.child.pid, resource.RLIMIT_NOFILE, (3, limits[1]))

@@ -66,6 +66,7 @@ class Machine(KvProcess):
         words = shlex.split(self.localize(" ".join(directive("Environment"))))
         self.variables = dict(word.split("=", 1) for word in words) | self.settings("kv.env")
         self.variables["HENGE_TOPOLOGY_STALL_MS"] = str(STALL_MS)
+        self.password = Path(self.variables["KV_PASSWORD_FILE"]).read_text().strip()
 
     def localize(self, text):
         text = re.sub(r"(?<==)/(etc|var|run)/", rf"{self.root}/\1/", text).replace("%H", self.name)

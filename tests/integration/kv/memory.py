@@ -35,7 +35,7 @@ def pipelines(program, directory, **settings):
 
 
 def managed(program, directory):
-    pipelines(program, directory, DATA_DIR="")
+    pipelines(program, directory)
 
 
 def gossip(program, directory):
@@ -50,7 +50,7 @@ def exhausted(program, directory):
         except OSError:  # kv closes the connection after the error
             return "-OOM"
 
-    with KvCluster(program, directory, size=1, variables=PATIENT, DATA_DIR="") as cluster, \
+    with KvCluster(program, directory, size=1, variables=PATIENT) as cluster, \
             ThreadPoolExecutor(4) as pool:
         member = cluster.members[0]
         member.ask.write({"large": VALUE, "small": "s"})

@@ -384,13 +384,13 @@ def reboot(program, directory):
         cluster.members[0].ask.check(values)
 
 
-def in_memory(program, directory):
-    """Without data directories, each restarted member is refilled, and a drain hands off."""
-    with KvCluster(program, directory, size=4, DATA_DIR="") as cluster:
+def refills(program, directory):
+    """Each member that restarts with an empty disk is refilled, and a drain hands off."""
+    with KvCluster(program, directory, size=4) as cluster:
         values = values_of("key", 1000)
         cluster.members[0].ask.write(values)
         for member in cluster.members:
-            member.kill()
+            member.wipe()
             member.start()
             until(lambda: member.counts()["fetches_full"] == 0 and "no refill")
             cluster.settle()
@@ -449,15 +449,21 @@ def outage(program, directory):
 
 def conversion(program, directory):
     """`henge topology init` moves no data, loses no write and fails no request."""
-    with KvCluster(program, directory, size=4, TOPOLOGY_INIT_MEMBERS=0) as cluster:
+    with KvCluster(program, directory, size=4, **GOSSIP) as cluster:
         first, last = cluster.members[0], cluster.members[-1]
         values = values_of("key", 1000)
         first.ask.write(values)
+        cluster.settings["TOPOLOGY_STORE"] = f"file://{directory}/topology"
         cluster.start_daemon()
-        last.stop(signal.SIGINT)  # its handoff must not wait for henged
-        last.start()
-        cluster.settle()
+        for member in cluster.members:  # their handoffs must not wait for henged
+            member.stop(signal.SIGINT)
+            member.start()
+            cluster.settle()
         assert first.info()["epoch"] == 0
+        done = cluster.add("empty", first.zone).run_to_exit()
+        assert done.returncode == 1 and "is in gossip mode" in done.stderr, done
+        cluster.members.pop()
+        cluster.settle()
         loads = [Load(member, 0) for member in cluster.members]
         loads[0].await_progress()
         cluster.change("init")
@@ -540,7 +546,7 @@ def administration(program, directory):
 def backpressure(program, directory):
     """More operations than the shard admits wait for their turn, and none fails."""
     os.environ["KV_TIMEOUT_MS"] = "1000000"
-    with KvCluster(program, directory, DATA_DIR="") as cluster:
+    with KvCluster(program, directory) as cluster:
         first, *others = cluster.members
         assert first.ask("set", "k", "v") == "OK"
         clients = [first.client() for _ in range(70)]
@@ -581,7 +587,7 @@ def full_log(program, directory):
         member.ask.check({"first": value, "small": "v", "last": value})
 
 
-SCENARIOS = [commands, durability, gossip_durability, full, failover, reboot, in_memory,
+SCENARIOS = [commands, durability, gossip_durability, full, failover, reboot, refills,
              replacement, outage, conversion, tombstones, damage, foreign, leftovers, old_disk,
              late_loss, stop, administration, backpressure, full_log]
 

@@ -314,6 +314,7 @@ def sandbox(program, directory):
         assert info["tcp_port"] == member.port and info["used_memory"] > 1 << 20, info
         assert client.info()["total_commands_processed"] == info["total_commands_processed"] + 1
         assert "db0:keys=2,expires=-1,avg_ttl=0\r\n" in client("INFO", "ALL")
+        assert client("INFO", "ALL").count("# Keyspace") == 1
 
         member.kill()
         member.start(KV_SCRIPTS="no")

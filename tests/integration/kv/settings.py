@@ -90,6 +90,7 @@ def standalone(directory):
                 line = next(line for line in server.stdout if line.startswith("Serving on"))
                 assert f"The data is in {os.path.realpath(directory)}/henge-" in line, line
                 with Client(int(line.split()[2].removeprefix("127.0.0.1:"))) as client:
+                    refused_select(client)
                     assert client("eval", "return redis.call('incr', KEYS[1])", 1, "n") == count
                     assert client("expire", "n", 10**6) == 1
             finally:
@@ -106,6 +107,38 @@ def standalone(directory):
     for arguments in (["0", "3"], ["0", "--join=127.0.0.1:1"], ["0", "--sigterm=stop"]):
         fails(1, "cannot start", *arguments)
     assert os.listdir("member") == ["kv-1.storage"]
+
+
+def cluster_member(directory):
+    """It needs a data_dir, a mode, and credentials for a port that other machines can reach."""
+    def validate(*arguments, **changes):
+        return run("--validate", "0", *arguments, **(member | changes))
+
+    member = {"HENGE_KEY": "ab" * 32, "HENGE_DATA_DIR": directory, "HENGE_ADVERTISE": "127.0.0.1",
+              "HENGE_TOPOLOGY_STORE": f"file://{directory}/t"}
+    assert "HENGE_DATA_DIR" in validate(HENGE_DATA_DIR="").stderr
+    assert ("MEMBERS" if IS_KV else "topology.store") in validate(HENGE_TOPOLOGY_STORE="").stderr
+    for exposed in ("--bind=0.0.0.0:7946", "--client-bind=0.0.0.0", "--client-bind=::"):
+        done = validate(exposed, KV_PASWORD_FILE="etc/password")
+        assert done.returncode == 2 and "requires no credentials" in done.stderr, done
+        for remedy in ({"KV_PASSWORD_FILE": "etc/password"}, {"KV_INSECURE_CLIENTS": "true"}):
+            assert (done := validate(exposed, **remedy)).returncode == 0, done
+    assert run("--config=a.conf", "--validate", "--client-bind=0.0.0.0").returncode == 0  # insecure
+    for closed in ("127.0.0.2", "::1"):
+        done = validate("--bind=0.0.0.0:7946", KV_CLIENT_BIND=closed)
+        assert done.returncode == 0, done
+
+
+def refused_select(client):
+    """Like ioredis, the client carries on after the error."""
+    assert "only database 0" in client("select", 1)
+    for command in ("get n", "set n 0", "del n", "mget n m", "eval return 1 n", "evalsha_ro a 0",
+                    "script flush", "scan 0", "export 0", "keys *", "dbsize", "flushdb", "flushall",
+                    "watch n"):
+        assert "SELECT was refused" in client(*command.split()), command
+    *_, aborted, pong = client.pipeline([["multi"], ["set", "n", 0], ["exec"], ["ping"]])
+    assert aborted.startswith("-EXECABORT") and pong == "PONG"
+    assert client("select", 0) == "OK"
 
 
 def standalone_on_another_address():
@@ -182,6 +215,7 @@ with tempfile.TemporaryDirectory(prefix="henge-kv.", ignore_cleanup_errors=True)
     mistakes()
     syntax()
     standalone(scratch)
+    cluster_member(scratch)
     standalone_on_another_address()
     warnings(scratch)
     service(scratch)

@@ -403,11 +403,17 @@ static void run_with_save_into_full_log(void) {
     CHECK(await_call() == HENGE_OK && store.state.identity.disk_id == state.disk_id);
 }
 
+static bool is_tombstone(void *context, uint64_t hash, const struct record *record) {
+    (void)context;
+    (void)hash;
+    return record->value_size == NO_VALUE;
+}
+
 static void run_deletion(void) {
     const uint64_t after = hash_of(100), until = hash_of(200);
     open_store((size_t)1 << 30);
-    store_delete(&store, after, until, NULL);
-    store_delete(&store, 0, 0, &(uint64_t){UINT64_MAX});
+    store_delete(&store, after, until, NULL, NULL);
+    store_delete(&store, 0, 0, is_tombstone, NULL);
     for (uint32_t key = 0; key < KEYS; key++) {
         const bool is_deleted = is_in_range(key, after, until) || current.versions[key] % 7 == 0;
         current.versions[key] = is_deleted ? 0 : current.versions[key];

@@ -84,10 +84,20 @@ Test(passwords, a_password_may_contain_any_character) {
     }
 }
 
+Test(passwords, markup_is_refused_unless_it_is_given_as_a_password) {
+    static const char *const lines[] = {"---", "[users]",        "; clients", "// clients",
+                                        "{",   "password = abc", "- abc",     "PASSWORD=x"};
+    for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+        char text[128];
+        int size = snprintf(text, sizeof(text), "secret\n%s\n", lines[i]);
+        cr_expect(!load(text, (size_t)size) && strstr(reason, "line 2") != NULL, "line %zu", i);
+        size = snprintf(text, sizeof(text), "default:%s\n", lines[i]);
+        cr_expect(load(text, (size_t)size) && accepts(lines[i]), "line %zu: %s", i, reason);
+    }
+}
+
 Test(passwords, doubtful_lines_work_but_are_reported) {
-    static const char *const lines[] = {"---",        "[users]",        "; clients", "// clients",
-                                        "{",          "password = abc", "- abc",     "\"abc\"",
-                                        "abc # mine", "a\rb",           "PASSWORD=x"};
+    static const char *const lines[] = {"\"abc\"", "abc # mine", "a\rb"};
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
         char text[128];
         const int size = snprintf(text, sizeof(text), "# clients\n%s\nsecret\n", lines[i]);
@@ -101,10 +111,10 @@ Test(passwords, the_limit_counts_lines) {
     static char text[(PASSWORDS_MAX + 1) * 16];
     size_t size = 0;
     for (int i = 0; i < PASSWORDS_MAX; i++) {
-        size += (size_t)snprintf(text + size, sizeof(text) - size, BOM "[%d]\n", i);
+        size += (size_t)snprintf(text + size, sizeof(text) - size, BOM "'%d'\n", i);
     }
     cr_assert(load(text, size), "%s", reason);
-    cr_expect(accepts("[255]") && passwords.doubts_count == PASSWORDS_MAX);
+    cr_expect(accepts("'255'") && passwords.doubts_count == PASSWORDS_MAX);
     text[size++] = 'x';
     cr_expect_not(load(text, size));
 }

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """volumes.py PROGRAM: after a power failure, a managed kv cluster starts without its volumes, and
-before etcd. With KV_MODE=managed, it must not take itself for a new cluster. One that really is new
-must serve in gossip mode, even if no member can read the topology store."""
+before etcd. It must not take itself for a new cluster in gossip mode."""
 import os
 import select
 import sys
@@ -17,13 +16,6 @@ VALUES = {f"key{number}": str(number) for number in range(100)}
 FORMATION_S = 8  # longer than a cluster takes to form in gossip mode
 
 
-def new_cluster(program, directory):
-    with KvCluster(program, directory, TOPOLOGY_STORE="none", TOPOLOGY_INIT_MEMBERS=0) as cluster:
-        cluster.members[0].ask.write(VALUES)
-        cluster.members[1].ask.check(VALUES)
-        assert cluster.members[0].info()["epoch"] == 0
-
-
 def missing_volumes(program, directory):
     with EtcdCluster(directory, size=1) as etcd, \
             KvCluster(program, directory, TOPOLOGY_STORE=etcd.url("kv")) as cluster:
@@ -35,8 +27,7 @@ def missing_volumes(program, directory):
             member.kill()
         volumes = [member.move_aside("unmounted") for member in cluster.members]
         for member in cluster.members:
-            member.spawn(KV_MODE="managed",
-                         HENGE_CONTROL=cluster.daemon.control if member is first else "")
+            member.spawn(HENGE_CONTROL=cluster.daemon.control if member is first else "")
             member.read_address()
         outputs = [member.process.stdout for member in cluster.members]
         assert not select.select(outputs, [], [], FORMATION_S)[0], "a member has announced its port"
@@ -55,6 +46,5 @@ def missing_volumes(program, directory):
 
 
 if __name__ == "__main__":
-    for scenario in (missing_volumes, new_cluster):
-        with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
-            scenario(os.path.abspath(sys.argv[1]), scratch)
+    with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
+        missing_volumes(os.path.abspath(sys.argv[1]), scratch)
