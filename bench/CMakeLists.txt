@@ -71,6 +71,7 @@ if(BENCH_URCU_FOUND) # tools/setup --bench; _LGPL_SOURCE inlines its read side
 endif()
 henge_bench(ring/balance LINK ring)
 target_sources(bench_balance PRIVATE ring/ring_churn.c)
+henge_bench(ring/formation LINK sim)
 henge_bench(ring/placement LINK runtime m)
 target_sources(bench_placement PRIVATE ring/lookup_view.c ring/placement_fleet.c ring/placement_lookup.c)
 henge_bench(ring/ring_change LINK ring)
@@ -161,7 +162,7 @@ target_sources(bench_store PRIVATE
     scale/maintenance.c scale/member.c scale/meter.c scale/observer.c scale/options.c
     scale/process.c scale/results.c scale/run.c scale/wakeups.c)
 # The programs that `henge bench` runs, and bench_single.
-foreach(name lookup balance ring_change sessions swap queue seal wire cluster single daemon
+foreach(name lookup balance formation ring_change sessions swap queue seal wire cluster single daemon
         topology failover placement route follower store ${uring_benchmarks})
     install(PROGRAMS $<TARGET_FILE:bench_${name}> DESTINATION ${CMAKE_INSTALL_BINDIR}
         RENAME henge-bench-${name} COMPONENT benchmarks)

@@ -186,8 +186,8 @@ struct ring_choice {
     uint32_t kept;                  /* this many virtual nodes keep their choice in self->choices */
 };
 
-/* Chooses a member's tokens so that primary ranges are balanced across all members, and replicas
- * across the members of its zone (token_choice.c). Writes RING_CHOICES_BYTES, or returns
+/* Chooses a member's tokens so that first owners and three replicas are balanced
+ * (token_choice.c). Writes RING_CHOICES_BYTES, or returns
  * HENGE_NO_MEMORY without writing anything. */
 enum henge_status ring_choose(struct memory *memory, const struct ring_choice *choice,
                               uint8_t *choices_out);

@@ -79,6 +79,20 @@ static const char *text_or_empty(const char *text) {
     return text == NULL ? "" : text;
 }
 
+static struct ring_member member_at(const struct henge_ring_member *members, size_t index) {
+    const struct henge_ring_member member = ring_caller_member(members, index);
+    return (struct ring_member){.name = member.name,
+                                .zone = text_or_empty(member.zone),
+                                .region = text_or_empty(member.region),
+                                .role = text_or_empty(member.role),
+                                .slot = (uint16_t)index,
+                                .vnodes = member.vnodes,
+                                .weight = member.weight,
+                                .ring_state = (uint8_t)member.ring_state,
+                                .choices = member.choices,
+                                .choices_bytes = (uint8_t)member.choices_bytes};
+}
+
 /* Copies the members of the current or next ring to `taken`, and returns their number. In the next
  * ring all count as ACTIVE, as they will be once it becomes current, so it already has its final
  * fingerprint. */
@@ -86,20 +100,10 @@ static size_t take_members(enum henge_ring_which which, const struct henge_ring_
                            size_t count, struct ring_member *taken) {
     size_t taken_count = 0;
     for (size_t i = 0; i < count; i++) {
-        const struct henge_ring_member member = ring_caller_member(members, i);
+        struct ring_member member = member_at(members, i);
         if (ring_has_state(which, member.ring_state)) {
-            taken[taken_count++] = (struct ring_member){
-                .name = member.name,
-                .zone = text_or_empty(member.zone),
-                .region = text_or_empty(member.region),
-                .role = text_or_empty(member.role),
-                .slot = (uint16_t)i,
-                .vnodes = member.vnodes,
-                .weight = member.weight,
-                .ring_state = which == HENGE_RING_NEXT ? (uint8_t)HENGE_RING_ACTIVE
-                                                       : (uint8_t)member.ring_state,
-                .choices = member.choices,
-                .choices_bytes = (uint8_t)member.choices_bytes};
+            member.ring_state = which == HENGE_RING_NEXT ? HENGE_RING_ACTIVE : member.ring_state;
+            taken[taken_count++] = member;
         }
     }
     return taken_count;
@@ -140,34 +144,24 @@ static enum henge_status check_names(struct memory *memory, const struct henge_r
     return status;
 }
 
-static enum henge_status build(struct memory *memory,
-                               const struct henge_ring_parameters *parameters,
-                               const struct henge_ring_member *members, size_t count,
-                               struct henge_ring **ring_out) {
-    enum henge_status status = check_names(memory, members, count);
-    if (status != HENGE_OK) {
-        return status;
-    }
-    struct ring_member *taken =
-        memory_alloc_array(memory, count, sizeof(*taken), HENGE_MEMORY_RING);
-    if (taken == NULL) {
-        return HENGE_NO_MEMORY;
-    }
-    size_t taken_count = take_members(parameters->which, members, count, taken);
-    if (points_of(taken, taken_count) == 0) { /* all are joining, so they must own the keys */
-        taken_count = take_members(HENGE_RING_NEXT, members, count, taken);
-    }
-    struct ring_parameters inner = {.version = parameters->version,
-                                    .has_even_zones = parameters->even_zones != 0};
-    memcpy(inner.salt, parameters->salt, sizeof(inner.salt));
-    status = ring_build(memory, &inner, taken, taken_count, ring_out);
-    memory_release(memory, taken, count * sizeof(*taken), HENGE_MEMORY_RING);
-    return status;
+/* A ring, with the inputs from which it was built. */
+struct standalone {
+    struct memory memory;
+    struct ring_parameters parameters;
+    struct ring_member *members; /* has capacity for all of the caller's */
+    size_t count;
+    struct henge_ring *ring;
+};
+
+static void members_release(struct standalone *built, size_t capacity) {
+    memory_release(&built->memory, built->members, capacity * sizeof(*built->members),
+                   HENGE_MEMORY_RING);
 }
 
-enum henge_status henge_ring_build(const struct henge_ring_parameters *parameters,
-                                   const struct henge_ring_member *members, size_t count,
-                                   struct henge_ring **ring_out) {
+/* After HENGE_OK, the caller owns the ring and must call members_release. */
+static enum henge_status build(const struct henge_ring_parameters *parameters,
+                               const struct henge_ring_member *members, size_t count,
+                               struct standalone *built) {
     struct henge_ring_parameters own = {.size_bytes = sizeof(own)};
     if (parameters != NULL) {
         if (!caller_struct_has_size(parameters, PARAMETERS_FIRST_BYTES)) {
@@ -178,14 +172,69 @@ enum henge_status henge_ring_build(const struct henge_ring_parameters *parameter
     if ((unsigned)own.which > HENGE_RING_NEXT || count > SLOTS_MAX || !are_valid(members, count)) {
         return HENGE_INVALID;
     }
-    struct memory memory;
-    memory_init(&memory, own.allocator);
-    struct henge_ring *ring = NULL;
-    const enum henge_status status = build(&memory, &own, members, count, &ring);
+    memory_init(&built->memory, own.allocator);
+    enum henge_status status = check_names(&built->memory, members, count);
     if (status != HENGE_OK) {
         return status;
     }
-    ring->own_allocator = memory.allocator;
-    *ring_out = ring;
+    built->members =
+        memory_alloc_array(&built->memory, count, sizeof(*built->members), HENGE_MEMORY_RING);
+    if (built->members == NULL) {
+        return HENGE_NO_MEMORY;
+    }
+    built->count = take_members(own.which, members, count, built->members);
+    /* If all are joining, they must own the keys. */
+    if (points_of(built->members, built->count) == 0) {
+        built->count = take_members(HENGE_RING_NEXT, members, count, built->members);
+    }
+    built->parameters =
+        (struct ring_parameters){.version = own.version, .has_even_zones = own.even_zones != 0};
+    memcpy(built->parameters.salt, own.salt, sizeof(own.salt));
+    status =
+        ring_build(&built->memory, &built->parameters, built->members, built->count, &built->ring);
+    if (status != HENGE_OK) {
+        members_release(built, count);
+    }
+    return status;
+}
+
+enum henge_status henge_ring_build(const struct henge_ring_parameters *parameters,
+                                   const struct henge_ring_member *members, size_t count,
+                                   struct henge_ring **ring_out) {
+    struct standalone built;
+    const enum henge_status status = build(parameters, members, count, &built);
+    if (status != HENGE_OK) {
+        return status;
+    }
+    members_release(&built, count);
+    built.ring->own_allocator = built.memory.allocator;
+    *ring_out = built.ring;
     return HENGE_OK;
+}
+
+enum henge_status henge_ring_choose_tokens(const struct henge_ring_parameters *parameters,
+                                           const struct henge_ring_member *members, size_t count,
+                                           size_t index, uint32_t kept,
+                                           uint8_t choices_out[HENGE_RING_CHOICES_BYTES]) {
+    struct standalone built;
+    enum henge_status status =
+        index < count ? build(parameters, members, count, &built) : HENGE_INVALID;
+    if (status != HENGE_OK) {
+        return status;
+    }
+    const struct ring_member self = member_at(members, index);
+    const struct ring_choice choice = {.parameters = &built.parameters,
+                                       .ring = built.ring,
+                                       .members = built.members,
+                                       .count = built.count,
+                                       .self = &self,
+                                       .candidates = RING_CANDIDATES,
+                                       .kept = kept};
+    /* The member need not be in the ring, so its points have not been checked yet. */
+    status = points_of(&self, 1) <= RING_POINTS_MAX
+                 ? ring_choose(&built.memory, &choice, choices_out)
+                 : HENGE_INVALID;
+    ring_destroy(&built.memory, built.ring);
+    members_release(&built, count);
+    return status;
 }

@@ -1,147 +1,320 @@
 /* ring/token_choice.c - chooses the tokens of a member's virtual nodes so as to balance the ring.
  *
- * With random tokens, the most loaded of 100 members owns 25% more than the mean. Here each virtual
- * node has up to 16 candidate tokens, and takes the one that best balances the current ring ("the
- * power of two choices": Azar et al., STOC 1994).
+ * Each virtual node has up to 16 candidate tokens, and takes the one that best balances the current
+ * ring ("the power of two choices": Azar et al., STOC 1994). Only the choosing member's tokens
+ * change, so only the keys that it gains move.
  *
- * Each point owns the arc before it. Two circles are balanced simultaneously: that of all points,
- * whose arcs are primary ranges, and that of the points in the member's own zone, whose arcs are
- * replicas if every key has one in each zone. Balancing only one of them leaves the other as uneven
- * as with random tokens.
+ * Two loads are balanced together: that of first owners, and that of three replicas. For either
+ * one, a key that the chooser gains is lost by exactly one of its owners, and which one does not
+ * depend on the chooser's tokens (see `displaced`). The chooser gains the key if it has a point
+ * between the key and that owner's point. A *span* is a range of keys that would displace the same
+ * point, so the exact effect of a candidate follows from the few spans before it:
  *
- * Arcs are measured in units of the mean arc, so each point should own 1. Suppose that a virtual
- * node takes an arc a from an owner with an excess of e, while the member still needs w from that
- * virtual node. The sum of squared errors then changes by
+ *     keys          |-- span 1 --|-- span 2 --|-- span 3 --|
+ *     points                                    1    c     2      3
+ *     c takes                    |<------------------|
  *
- *     (a - w)^2 - w^2 + (e - a)^2 - e^2 = 2 a (a - (w + e))
+ * The cost of a candidate is what it adds to the sum of load^2 / points over all members, which is
+ * least when loads are proportional to weights. Splitting a large span earns a reward, because a
+ * member that leaves hands each of its spans to a single successor. The member starts with its
+ * first tokens, and then chooses each one again with all the others in place, for a few passes.
  *
- * The first pass places the virtual nodes in order, where w is the member's deficit divided by the
- * number of virtual nodes still to be placed. The second pass places each one again, with all the
- * others in place. Only the choosing member's tokens change, so only the keys that it gains move.
- *
- * Members that choose concurrently do not see each other, and pick the same gaps. That is still
- * better than random tokens while they make up less than a third of all members, but worse beyond
- * that. The caller must prevent it. */
+ * Members that choose concurrently do not see each other, and pick the same gaps. The caller must
+ * keep them few compared with the members that have tokens. */
 #include "ring/ring_internal.h"
+#include "base/min_max.h"
 #include <string.h>
 
-enum { PASSES = 2 };
+enum { PASSES = 3, REPLICAS = TABLE_OWNERS };
+enum load_kind { PRIMARIES, COPIES, LOAD_KINDS };
 
+/* Relative to the cost of uneven replicas. Found by trial; see henge bench formation. */
+#define PRIMARIES_WEIGHT 0.7
+#define SPLIT_WEIGHT 1.5
+
+/* The spans of one kind of load, in the ring without the chooser. There are none if the chooser
+ * owns every key, whatever it chooses. */
 struct circle {
-    uint64_t *points; /* those of other members, and the chooser's fixed points */
+    uint64_t *ends;      /* the last position of each span, ascending */
+    uint64_t *displaced; /* the point that loses the span */
     size_t count;
-    double *excess;                   /* by slot: ownership above its fair share, in mean arcs */
-    double mean_arcs_in_one;          /* the size of one of the 2^64 positions, in mean arcs */
-    uint64_t chosen[RING_CHOSEN_MAX]; /* positions chosen so far, ascending */
-    size_t chosen_count;
+    double *loads; /* by slot; the mean is 1 per point */
+    double scale;  /* the load of one of the 2^64 positions */
 };
 
 struct selection {
-    struct memory *memory;
     const struct ring_choice *choice;
     struct token_text text;
     uint32_t self; /* the chooser's slot */
     uint32_t kept; /* tokens are chosen for virtual nodes kept .. end - 1 */
     uint32_t end;
-    size_t slots_count; /* highest slot + 1 */
-    size_t points_max;  /* per circle */
-    uint64_t *scratch;
-    struct circle all;
-    struct circle zone;
+    size_t slots_count;      /* highest slot + 1 */
+    double *inverse_weights; /* by slot: the chooser's vnodes divided by the member's points */
+    uint64_t *own;           /* the positions of the chooser's points, ascending */
+    size_t own_count;
+    struct circle circles[LOAD_KINDS];
     uint8_t choices[RING_CHOICES_BYTES];
 };
 
-struct arc {
-    double size;
-    uint32_t owner;
+/* --- Spans --- */
+
+/* The points of a key's owners, nearest first. */
+struct owners {
+    uint64_t points[REPLICAS];
+    uint32_t count;
 };
 
-/* Returns the index of the first point at or after the position, or `count` if there is none. */
-static size_t index_from(const uint64_t *points, size_t count, uint64_t position) {
+/* The rule of replicas.c, as a limit: a key has as many zones as possible if and only if no zone
+ * has more than `per_zone` of its owners. */
+struct zone_rule {
+    const uint16_t *zone_of_slot;
+    uint32_t per_zone;
+};
+
+/* Returns the index of the owner that a nearer point of this member would replace, or owners->count
+ * if it would be an additional one. */
+static uint32_t displaced(const struct zone_rule *rule, const struct owners *owners, uint32_t slot,
+                          uint32_t zone) {
+    uint32_t in_zone = 0;
+    uint32_t last_in_zone = 0;
+    for (uint32_t i = 0; i < owners->count; i++) {
+        const uint32_t owner = point_slot(owners->points[i]);
+        if (owner == slot) {
+            return i;
+        }
+        if (rule->zone_of_slot[owner] == zone) {
+            in_zone++;
+            last_in_zone = i;
+        }
+    }
+    return in_zone == rule->per_zone ? last_in_zone : min_of(owners->count, REPLICAS - 1U);
+}
+
+/* Turns the owners of the keys just after this point into those of the keys just before it. */
+static void owners_step_back(const struct zone_rule *rule, struct owners *owners, uint64_t point) {
+    const uint32_t slot = point_slot(point);
+    const uint32_t index = displaced(rule, owners, slot, rule->zone_of_slot[slot]);
+    owners->count += index == owners->count;
+    for (uint32_t i = index; i > 0; i--) {
+        owners->points[i] = owners->points[i - 1];
+    }
+    owners->points[0] = point;
+}
+
+static uint64_t span_size(const struct circle *circle, size_t index) {
+    return circle->ends[index] - circle->ends[index == 0 ? circle->count - 1 : index - 1];
+}
+
+static void measure_primaries(struct selection *selection) {
+    const struct henge_ring *ring = selection->choice->ring;
+    struct circle *circle = &selection->circles[PRIMARIES];
+    for (size_t i = 0; i < ring->points_count; i++) {
+        if (point_slot(ring->points[i]) != selection->self) {
+            circle->ends[circle->count] = ring->points[i] & POINT_TOKEN_MASK;
+            circle->displaced[circle->count++] = ring->points[i];
+        }
+    }
+    for (size_t i = 0; i < circle->count; i++) {
+        circle->loads[point_slot(circle->displaced[i])] +=
+            (double)span_size(circle, i) * circle->scale;
+    }
+}
+
+static bool is_other_owner(const struct selection *selection, const struct ring_member *member) {
+    return member_points(member) > 0 && member->slot != selection->self;
+}
+
+/* Returns the number of the chooser's zone, or NO_MEMBER if no other owner is in it. */
+static uint16_t own_zone(const struct selection *selection) {
+    const struct ring_choice *choice = selection->choice;
+    for (size_t i = 0; i < choice->count; i++) {
+        const struct ring_member *member = &choice->members[i];
+        if (is_other_owner(selection, member) && strcmp(member->zone, choice->self->zone) == 0) {
+            return choice->ring->zone_of_slot[member->slot];
+        }
+    }
+    return NO_MEMBER;
+}
+
+/* Returns the rule for the ring with the chooser in it. */
+static struct zone_rule zone_rule_of(const struct selection *selection, uint16_t zone) {
+    const struct ring_choice *choice = selection->choice;
+    const uint16_t *zone_of_slot = choice->ring->zone_of_slot;
+    uint16_t zones[REPLICAS] = {zone};
+    uint32_t count = 1;
+    for (size_t i = 0; i < choice->count && count < REPLICAS; i++) {
+        const struct ring_member *member = &choice->members[i];
+        if (is_other_owner(selection, member) &&
+            !contains(zones, count, zone_of_slot[member->slot])) {
+            zones[count++] = zone_of_slot[member->slot];
+        }
+    }
+    return (struct zone_rule){.zone_of_slot = zone_of_slot, .per_zone = REPLICAS + 1 - count};
+}
+
+/* Joins neighbors that displace the same point. */
+static void merge_spans(struct circle *circle, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        if (i + 1 == count || circle->displaced[i] != circle->displaced[i + 1]) {
+            circle->ends[circle->count] = circle->ends[i];
+            circle->displaced[circle->count++] = circle->displaced[i];
+        }
+    }
+}
+
+/* Makes two counterclockwise laps. The first only finds the owners where the second starts. */
+static void measure_copies(struct selection *selection) {
+    const struct circle *all = &selection->circles[PRIMARIES];
+    struct circle *circle = &selection->circles[COPIES];
+    const uint16_t zone = own_zone(selection);
+    const struct zone_rule rule = zone_rule_of(selection, zone);
+    struct owners owners = {.count = 0};
+    for (size_t i = all->count; i-- > 0;) {
+        owners_step_back(&rule, &owners, all->displaced[i]);
+    }
+    if (displaced(&rule, &owners, selection->self, zone) == owners.count) {
+        return;
+    }
+    for (size_t i = all->count; i-- > 0;) {
+        owners_step_back(&rule, &owners, all->displaced[i]);
+        const double load = (double)span_size(all, i) * circle->scale;
+        for (uint32_t owner = 0; owner < owners.count; owner++) {
+            circle->loads[point_slot(owners.points[owner])] += load;
+        }
+        circle->ends[i] = all->ends[i];
+        circle->displaced[i] = owners.points[displaced(&rule, &owners, selection->self, zone)];
+    }
+    merge_spans(circle, all->count);
+}
+
+/* --- The effect of one point --- */
+
+/* Returns the index of the first position at or after this one, or `count` if there is none. */
+static size_t index_from(const uint64_t *positions, size_t count, uint64_t position) {
     size_t low = 0;
     while (count > 0) {
         const size_t half = count / 2;
-        const bool is_before = points[low + half] < position;
+        const bool is_before = positions[low + half] < position;
         low += is_before ? half + 1 : 0;
         count = is_before ? count - half - 1 : half;
     }
     return low;
 }
 
-struct neighbors {
-    uint64_t from_previous; /* distance from the previous point */
-    uint64_t to_next;       /* distance to the next point */
-    uint64_t next;          /* the next point */
+/* A position that is not among the chooser's points. */
+struct site {
+    uint64_t position;
+    uint64_t from_own, to_own; /* distances from its previous point, and to its next one */
+    size_t spans[LOAD_KINDS];  /* those that contain the position */
 };
 
-static struct neighbors neighbors_of(const uint64_t *points, size_t count, uint64_t position) {
-    const size_t index = index_from(points, count, position);
-    const uint64_t next = points[index == count ? 0 : index];
-    const uint64_t last = points[index == 0 ? count - 1 : index - 1];
-    return (struct neighbors){.from_previous = position - (last & POINT_TOKEN_MASK),
-                              .to_next = (next & POINT_TOKEN_MASK) - position,
-                              .next = next};
+static struct site site_at(const struct selection *selection, uint64_t position) {
+    struct site site = {.position = position, .from_own = UINT64_MAX, .to_own = UINT64_MAX};
+    const size_t count = selection->own_count;
+    if (count > 0) {
+        const size_t next = index_from(selection->own, count, position);
+        site.from_own = position - selection->own[next == 0 ? count - 1 : next - 1];
+        site.to_own = selection->own[next == count ? 0 : next] - position;
+    }
+    for (enum load_kind kind = 0; kind < LOAD_KINDS; kind++) {
+        const struct circle *circle = &selection->circles[kind];
+        const size_t span = index_from(circle->ends, circle->count, position);
+        site.spans[kind] = span == circle->count ? 0 : span;
+    }
+    return site;
 }
 
-/* Returns the arc that a point at this position would take, and its current owner. An arc that the
- * chooser already owns has size 0. */
-static struct arc arc_at(const struct selection *selection, const struct circle *circle,
-                         uint64_t position) {
-    struct neighbors other = neighbors_of(circle->points, circle->count, position);
-    struct arc arc = {.owner = point_slot(other.next)};
-    if (circle->chosen_count > 0) {
-        struct neighbors own = neighbors_of(circle->chosen, circle->chosen_count, position);
-        arc.owner = own.to_next < other.to_next ? selection->self : arc.owner;
-        other.from_previous =
-            own.from_previous < other.from_previous ? own.from_previous : other.from_previous;
-    }
-    if (arc.owner != selection->self) {
-        arc.size = (double)other.from_previous * circle->mean_arcs_in_one;
-    }
-    return arc;
+/* Returns the increase in the member's cost. */
+static double add_load(const struct selection *selection, struct circle *circle, uint32_t slot,
+                       double amount) {
+    const double before = circle->loads[slot];
+    circle->loads[slot] += amount;
+    return amount * (2 * before + amount) * selection->inverse_weights[slot];
 }
 
-/* Returns half of the increase in the sum of squared errors that this position would cause (see the
- * top of this file). `left` virtual nodes remain to be placed, including this one. */
-static double cost_at(const struct selection *selection, const struct circle *circle,
-                      uint64_t position, uint32_t left) {
-    if (circle->count == 0) {
-        return 0; /* the chooser owns everything, whatever it chooses */
+/* Gives the chooser the keys that it gains with a point at this site, or takes them back if `sign`
+ * is -1. Returns the increase in the cost. */
+static double move_keys(struct selection *selection, enum load_kind kind, const struct site *site,
+                        double sign) {
+    struct circle *circle = &selection->circles[kind];
+    double cost = 0;
+    size_t span = site->spans[kind];
+    uint64_t end = site->position; /* of the keys that are yet to be considered */
+    for (size_t left = circle->count; left > 0; left--) {
+        const uint64_t point = circle->displaced[span];
+        const uint64_t to_site = site->position - end;
+        const uint64_t to_point = (point & POINT_TOKEN_MASK) - end;
+        /* These keys reach their owner, or another of the chooser's points, before the site. */
+        if (to_point < to_site || to_site >= site->from_own) {
+            break;
+        }
+        span = span == 0 ? circle->count - 1 : span - 1;
+        const uint64_t size = min_of(end - circle->ends[span], site->from_own - to_site);
+        /* Otherwise the chooser's next point already has them. */
+        if (to_point - to_site < site->to_own) {
+            const double amount = sign * (double)size * circle->scale;
+            cost += add_load(selection, circle, point_slot(point), -amount);
+            cost += add_load(selection, circle, selection->self, amount);
+        }
+        end = circle->ends[span];
     }
-    const struct arc arc = arc_at(selection, circle, position);
-    const double wanted = -circle->excess[selection->self] / left;
-    return arc.size * (arc.size - (wanted + circle->excess[arc.owner]));
+    return cost;
 }
 
-static void move_arc(const struct selection *selection, struct circle *circle, uint64_t position,
-                     double sign) {
+/* Returns half of what a point at this site takes off the sum of the squared spans. */
+static double split_of(const struct circle *circle, size_t span, const struct site *site) {
+    uint64_t before = site->from_own;
+    uint64_t after = site->to_own;
     if (circle->count > 0) {
-        const struct arc arc = arc_at(selection, circle, position);
-        circle->excess[arc.owner] -= sign * arc.size;
-        circle->excess[selection->self] += sign * arc.size;
+        const uint64_t start = circle->ends[span == 0 ? circle->count - 1 : span - 1];
+        before = min_of(before, site->position - start);
+        after = min_of(after, circle->ends[span] - site->position);
+    }
+    return (double)before * circle->scale * (double)after * circle->scale;
+}
+
+static double cost_at(struct selection *selection, uint64_t position) {
+    const struct site site = site_at(selection, position);
+    double cost = 0;
+    for (enum load_kind kind = 0; kind < LOAD_KINDS; kind++) {
+        cost += (kind == PRIMARIES ? PRIMARIES_WEIGHT : 1) * move_keys(selection, kind, &site, 1);
+        (void)move_keys(selection, kind, &site, -1);
+        cost -= SPLIT_WEIGHT * split_of(&selection->circles[kind], site.spans[kind], &site);
+    }
+    return cost;
+}
+
+static void move_all_keys(struct selection *selection, uint64_t position, double sign) {
+    const struct site site = site_at(selection, position);
+    for (enum load_kind kind = 0; kind < LOAD_KINDS; kind++) {
+        (void)move_keys(selection, kind, &site, sign);
     }
 }
 
-static void add(const struct selection *selection, struct circle *circle, uint64_t position) {
-    move_arc(selection, circle, position, 1);
-    const size_t index = index_from(circle->chosen, circle->chosen_count, position);
-    memmove(&circle->chosen[index + 1], &circle->chosen[index],
-            (circle->chosen_count - index) * sizeof(position));
-    circle->chosen[index] = position;
-    circle->chosen_count++;
+static void add_point(struct selection *selection, uint64_t position) {
+    move_all_keys(selection, position, 1);
+    uint64_t *at = &selection->own[index_from(selection->own, selection->own_count, position)];
+    memmove(at + 1, at, (size_t)(selection->own + selection->own_count - at) * sizeof(*at));
+    *at = position;
+    selection->own_count++;
 }
 
-static void remove_chosen(const struct selection *selection, struct circle *circle,
-                          uint64_t position) {
-    const size_t index = index_from(circle->chosen, circle->chosen_count, position);
-    circle->chosen_count--;
-    memmove(&circle->chosen[index], &circle->chosen[index + 1],
-            (circle->chosen_count - index) * sizeof(position));
-    move_arc(selection, circle, position, -1);
+static void remove_point(struct selection *selection, uint64_t position) {
+    uint64_t *at = &selection->own[index_from(selection->own, selection->own_count, position)];
+    selection->own_count--;
+    memmove(at, at + 1, (size_t)(selection->own + selection->own_count - at) * sizeof(*at));
+    move_all_keys(selection, position, -1);
 }
+
+/* --- Choosing --- */
 
 static uint64_t position_of(struct selection *selection, uint32_t vnode, uint32_t choice) {
     return token_of(&selection->text, vnode, choice) << POINT_SLOT_BITS;
+}
+
+static uint64_t chosen_position(struct selection *selection, uint32_t vnode) {
+    return position_of(selection, vnode,
+                       choice_at(selection->choices, sizeof(selection->choices), vnode));
 }
 
 static void choice_set(struct selection *selection, uint32_t vnode, uint32_t choice) {
@@ -152,164 +325,97 @@ static void choice_set(struct selection *selection, uint32_t vnode, uint32_t cho
         (uint8_t)(vnode % 2 == 0 ? upper << CHOICE_BITS | choice : choice << CHOICE_BITS | lower);
 }
 
-static void choose_one(struct selection *selection, uint32_t vnode, uint32_t left) {
-    uint32_t best = 0;
-    double best_cost = 0;
-    for (uint32_t choice = 0; choice < selection->choice->candidates; choice++) {
-        const uint64_t position = position_of(selection, vnode, choice);
-        const double cost = cost_at(selection, &selection->all, position, left) +
-                            cost_at(selection, &selection->zone, position, left);
-        if (choice == 0 || cost < best_cost) {
-            best = choice;
-            best_cost = cost;
-        }
-    }
-    choice_set(selection, vnode, best);
-    add(selection, &selection->all, position_of(selection, vnode, best));
-    add(selection, &selection->zone, position_of(selection, vnode, best));
-}
-
-static void choose_all(struct selection *selection) {
-    for (uint32_t vnode = selection->kept; vnode < selection->end; vnode++) {
-        choose_one(selection, vnode, selection->end - vnode);
-    }
-    for (unsigned pass = 1; pass < PASSES; pass++) {
-        for (uint32_t vnode = selection->kept; vnode < selection->end; vnode++) {
-            const uint64_t position = position_of(
-                selection, vnode, choice_at(selection->choices, sizeof(selection->choices), vnode));
-            remove_chosen(selection, &selection->all, position);
-            remove_chosen(selection, &selection->zone, position);
-            choose_one(selection, vnode, 1);
-        }
-    }
-}
-
-/* Adds those of the chooser's points whose tokens are not being chosen now. */
-static void add_fixed(struct selection *selection, struct circle *circle) {
+/* Adds all of the chooser's points, in ascending order so that none has to be moved. */
+static void add_first_points(struct selection *selection, uint32_t count, uint64_t *scratch) {
     const struct ring_member *self = selection->choice->self;
-    const uint32_t count = (uint32_t)self->vnodes * self->weight;
-    const size_t before = circle->count;
-    for (uint32_t vnode = 0; vnode < count; vnode++) {
-        if (vnode < selection->kept || vnode >= selection->end) {
-            const uint32_t choice =
-                vnode < selection->kept ? choice_at(self->choices, self->choices_bytes, vnode) : 0;
-            circle->points[circle->count++] = position_of(selection, vnode, choice) | self->slot;
-        }
-    }
-    if (circle->count > before) {
-        points_sort(circle->points, selection->scratch, circle->count);
-    }
-}
-
-static void measure_excess(const struct selection *selection, struct circle *circle) {
-    const uint32_t to_place = selection->end - selection->kept;
-    circle->mean_arcs_in_one = (double)(circle->count + to_place) / 0x1p64;
-    circle->excess[selection->self] = -(double)to_place;
-    for (size_t i = 0; i < circle->count; i++) {
-        const uint64_t last = circle->points[i == 0 ? circle->count - 1 : i - 1];
-        const uint64_t width = (circle->points[i] & POINT_TOKEN_MASK) - (last & POINT_TOKEN_MASK);
-        const double whole = (double)(circle->count + to_place);
-        circle->excess[point_slot(circle->points[i])] +=
-            (circle->count == 1 ? whole : (double)width * circle->mean_arcs_in_one) - 1;
-    }
-}
-
-static bool owns_in_zone(const struct selection *selection, const struct ring_member *member) {
-    return member_points(member) > 0 && member->slot != selection->self &&
-           strcmp(member->zone, selection->choice->self->zone) == 0;
-}
-
-static void collect_all(struct selection *selection) {
-    const struct henge_ring *ring = selection->choice->ring;
-    struct circle *circle = &selection->all;
-    for (size_t i = 0; i < ring->points_count; i++) {
-        if (point_slot(ring->points[i]) != selection->self) {
-            circle->points[circle->count++] = ring->points[i];
-        }
-    }
-}
-
-static void collect_zone(struct selection *selection) {
-    const struct ring_choice *choice = selection->choice;
-    const uint16_t *zone_of_slot = choice->ring->zone_of_slot;
-    const struct ring_member *neighbor = NULL;
-    for (size_t i = 0; i < choice->count && neighbor == NULL; i++) {
-        neighbor = owns_in_zone(selection, &choice->members[i]) ? &choice->members[i] : NULL;
-    }
-    if (neighbor == NULL) {
-        return;
-    }
-    const uint16_t zone = zone_of_slot[neighbor->slot];
-    struct circle *circle = &selection->zone;
-    for (size_t i = 0; i < selection->all.count; i++) {
-        if (zone_of_slot[point_slot(selection->all.points[i])] == zone) {
-            circle->points[circle->count++] = selection->all.points[i];
-        }
-    }
-}
-
-static bool circle_alloc(const struct selection *selection, struct circle *circle) {
-    circle->points = memory_alloc(selection->memory, selection->points_max * sizeof(uint64_t),
-                                  HENGE_MEMORY_RING);
-    circle->excess = memory_alloc_zeroed(
-        selection->memory, selection->slots_count * sizeof(*circle->excess), HENGE_MEMORY_RING);
-    return circle->points != NULL && circle->excess != NULL;
-}
-
-static void circle_release(const struct selection *selection, struct circle *circle) {
-    memory_release(selection->memory, circle->points, selection->points_max * sizeof(uint64_t),
-                   HENGE_MEMORY_RING);
-    memory_release(selection->memory, circle->excess,
-                   selection->slots_count * sizeof(*circle->excess), HENGE_MEMORY_RING);
-}
-
-static void measure(struct selection *selection) {
-    const struct ring_choice *choice = selection->choice;
-    const struct ring_member *self = choice->self;
-    const uint32_t count = (uint32_t)self->vnodes * self->weight;
-    selection->end = count < RING_CHOSEN_MAX ? count : RING_CHOSEN_MAX;
-    selection->kept = choice->kept < selection->end ? choice->kept : selection->end;
-    selection->points_max = choice->ring->points_count + count;
-    selection->slots_count = (size_t)self->slot + 1;
-    for (size_t i = 0; i < choice->count; i++) {
-        if (choice->members[i].slot >= selection->slots_count) {
-            selection->slots_count = (size_t)choice->members[i].slot + 1;
-        }
-    }
     for (uint32_t vnode = 0; vnode < selection->kept; vnode++) {
         choice_set(selection, vnode, choice_at(self->choices, self->choices_bytes, vnode));
     }
+    for (uint32_t vnode = 0; vnode < count; vnode++) {
+        selection->own[vnode] = chosen_position(selection, vnode);
+    }
+    points_sort(selection->own, scratch, count);
+    while (selection->own_count < count) {
+        add_point(selection, selection->own[selection->own_count]);
+    }
 }
 
-static bool allocate(struct selection *selection) {
-    selection->scratch = memory_alloc(selection->memory, selection->points_max * sizeof(uint64_t),
-                                      HENGE_MEMORY_RING);
-    return selection->scratch != NULL && circle_alloc(selection, &selection->all) &&
-           circle_alloc(selection, &selection->zone);
+static void choose_again(struct selection *selection, uint32_t vnode) {
+    remove_point(selection, chosen_position(selection, vnode));
+    double best_cost = 0;
+    for (uint32_t choice = 0; choice < selection->choice->candidates; choice++) {
+        const double cost = cost_at(selection, position_of(selection, vnode, choice));
+        if (choice == 0 || cost < best_cost) {
+            choice_set(selection, vnode, choice);
+            best_cost = cost;
+        }
+    }
+    add_point(selection, chosen_position(selection, vnode));
+}
+
+static void measure(struct selection *selection, uint32_t own_points) {
+    const struct ring_choice *choice = selection->choice;
+    double points = own_points;
+    for (size_t i = 0; i < choice->count; i++) {
+        const struct ring_member *member = &choice->members[i];
+        if (is_other_owner(selection, member)) {
+            selection->inverse_weights[member->slot] =
+                (double)choice->self->vnodes / member_points(member);
+            points += member_points(member);
+        }
+    }
+    selection->inverse_weights[selection->self] = 1.0 / choice->self->weight;
+    selection->circles[PRIMARIES].scale = points / 0x1p64;
+    selection->circles[COPIES].scale = points / REPLICAS / 0x1p64;
+    measure_primaries(selection);
+    measure_copies(selection);
+}
+
+/* All arrays share one block of 8-byte words. Returns their number, and assigns the arrays unless
+ * `block` is NULL. The chooser's points are followed by as much scratch space. */
+static size_t lay_out(struct selection *selection, uint32_t own_points, uint64_t *block) {
+    const size_t points = selection->choice->ring->points_count;
+    const size_t circle_words = 2 * points + selection->slots_count;
+    if (block != NULL) {
+        for (enum load_kind kind = 0; kind < LOAD_KINDS; kind++, block += circle_words) {
+            selection->circles[kind] = (struct circle){.ends = block,
+                                                       .displaced = block + points,
+                                                       .loads = (double *)(block + 2 * points)};
+        }
+        selection->inverse_weights = (double *)block;
+        selection->own = block + selection->slots_count;
+    }
+    return LOAD_KINDS * circle_words + selection->slots_count + 2 * (size_t)own_points;
 }
 
 enum henge_status ring_choose(struct memory *memory, const struct ring_choice *choice,
                               uint8_t *choices_out) {
+    const struct ring_member *self = choice->self;
+    const uint32_t own_points = (uint32_t)self->vnodes * self->weight;
+    const uint32_t end = min_of(own_points, (uint32_t)RING_CHOSEN_MAX);
     struct selection selection = {
-        .memory = memory,
         .choice = choice,
-        .self = choice->self->slot,
-        .text = token_text_of(choice->parameters->salt, member_token_name(choice->self))};
-    measure(&selection);
-    const bool has_memory = allocate(&selection);
-    if (has_memory) {
-        collect_all(&selection);
-        collect_zone(&selection);
-        add_fixed(&selection, &selection.all);
-        add_fixed(&selection, &selection.zone);
-        measure_excess(&selection, &selection.all);
-        measure_excess(&selection, &selection.zone);
-        choose_all(&selection);
-        memcpy(choices_out, selection.choices, sizeof(selection.choices));
+        .text = token_text_of(choice->parameters->salt, member_token_name(self)),
+        .self = self->slot,
+        .kept = min_of(choice->kept, end),
+        .end = end,
+        .slots_count = max_of(choice->ring->slots_count, self->slot + 1U)};
+    const size_t bytes = lay_out(&selection, own_points, NULL) * sizeof(uint64_t);
+    uint64_t *block = memory_alloc_zeroed(memory, bytes, HENGE_MEMORY_RING);
+    if (block == NULL) {
+        return HENGE_NO_MEMORY;
     }
-    circle_release(&selection, &selection.all);
-    circle_release(&selection, &selection.zone);
-    memory_release(memory, selection.scratch, selection.points_max * sizeof(uint64_t),
-                   HENGE_MEMORY_RING);
-    return has_memory ? HENGE_OK : HENGE_NO_MEMORY;
+    (void)lay_out(&selection, own_points, block);
+    if (own_points > 0) {
+        measure(&selection, own_points);
+        add_first_points(&selection, own_points, selection.own + own_points);
+    }
+    for (unsigned pass = 0; pass < PASSES; pass++) {
+        for (uint32_t vnode = selection.kept; vnode < selection.end; vnode++) {
+            choose_again(&selection, vnode);
+        }
+    }
+    memcpy(choices_out, selection.choices, sizeof(selection.choices));
+    memory_release(memory, block, bytes, HENGE_MEMORY_RING);
+    return HENGE_OK;
 }

@@ -268,6 +268,19 @@ henge_ring_build(const struct henge_ring_parameters *parameters,
                  const struct henge_ring_member *members, size_t count,
                  struct henge_ring **ring_out);
 
+/* Chooses the tokens of members[index] so as to balance the ring, as a joining node does with 16
+ * candidates (ring.token_choices). Use it to preview a join, or to balance an installed ring. The
+ * other members keep their tokens, and so do the member's first `kept` virtual nodes: pass 0 for a
+ * new member, and its former vnodes * weight when raising its weight.
+ *
+ * `choices_out` receives the member's `choices`, and may be its current array. Fails like
+ * henge_ring_build, and with HENGE_INVALID if `index` is out of range. Any thread.
+ * [may block: allocates] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_ring_choose_tokens(const struct henge_ring_parameters *parameters,
+                         const struct henge_ring_member *members, size_t count, size_t index,
+                         uint32_t kept, uint8_t choices_out[HENGE_RING_CHOICES_BYTES]);
+
 /* Frees a ring created by henge_ring_build or henge_ring_load. Does nothing for NULL or for a ring
  * that belongs to a view. [may block] */
 HENGE_PUBLIC void henge_ring_destroy(struct henge_ring *ring);

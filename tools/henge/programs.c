@@ -93,6 +93,7 @@ static const struct verb benches[] = {
     {"follower", "", "cost and delay of following a view file", bench_run},
     {"ring_change", "", "time to update the ring after a membership change", bench_run},
     {"balance", "", "key distribution, and keys moved by a change", bench_run},
+    {"formation", "", "balance of the rings that simulated nodes form", bench_run},
     {"placement", "", "partitions and the ring: peers, load and data movement", bench_run},
     {"sessions", "", "time to apply a ring change to 100,000 sessions", bench_run},
     {"swap", "", "reader latency while the ring is being replaced", bench_run},

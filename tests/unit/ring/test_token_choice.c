@@ -1,5 +1,6 @@
 /* tests/unit/ring/test_token_choice.c - members choose tokens that spread keys evenly. The choice
  * moves only their own tokens, and does not depend on slots. */
+#include "tests/support/tier.h"
 #include "tests/unit/ring/world.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -68,15 +69,95 @@ static double peak_of(const double *shares, size_t count) {
     return peak * (double)count / sum;
 }
 
-Test(token_choice, spreads_primaries_and_replicas_evenly) {
+Test(token_choice, spreads_primaries_and_replicas_evenly_in_any_number_of_zones) {
     struct memory memory;
     memory_init(&memory, NULL);
-    struct world *world = joined(99, 3, RING_CANDIDATES, &memory);
+    for (size_t zones = 1; zones <= 5; zones++) {
+        struct world *world = joined(60, zones, RING_CANDIDATES, &memory);
+        struct henge_ring *ring = world_ring(world, &memory);
+        struct shares shares = shares_of(ring);
+        cr_assert_lt(peak_of(shares.primaries, 60), 1.04, "%zu zones", zones);
+        cr_assert_lt(peak_of(shares.replicas, 60), 1.03, "%zu zones", zones);
+        ring_destroy(&memory, ring);
+        world_free(world);
+    }
+}
+
+/* Members join in the order of these patterns, which repeat. */
+struct shape {
+    const char *zones, *weights;
+};
+
+/* Returns the highest ratio of a member's replicas to its weighted share. */
+static double weighted_peak(struct shape shape, size_t members, uint8_t salt, bool chooses) {
+    struct memory memory;
+    memory_init(&memory, NULL);
+    struct world *world = world_regular(members, 1, 100);
+    world->parameters.salt[0] = salt;
+    double total = 0;
+    for (world->count = 0; world->count < members; world->count++) {
+        const size_t i = world->count;
+        snprintf(world->zones[i], WORLD_TEXT_BYTES, "%c", shape.zones[i % strlen(shape.zones)]);
+        world->members[i].weight = (uint16_t)(shape.weights[i % strlen(shape.weights)] - '0');
+        total += world->members[i].weight;
+        if (chooses) {
+            choose(world, &memory, &world->members[i], RING_CANDIDATES, 0);
+        }
+    }
     struct henge_ring *ring = world_ring(world, &memory);
     const struct shares shares = shares_of(ring);
-    cr_assert_lt(peak_of(shares.primaries, 99), 1.03);
-    cr_assert_lt(peak_of(shares.replicas, 99), 1.03);
+    double peak = 0;
+    for (size_t i = 0; i < members; i++) {
+        const double load = shares.replicas[i] * total / (3 * world->members[i].weight);
+        peak = load > peak ? load : peak;
+    }
     ring_destroy(&memory, ring);
+    world_free(world);
+    return peak;
+}
+
+static int compare_peaks(const void *one, const void *other) {
+    const double difference = *(const double *)one - *(const double *)other;
+    return (difference > 0) - (difference < 0);
+}
+
+static double median_peak(struct shape shape, size_t members, bool chooses) {
+    enum { SALTS = 20 };
+    double peaks[SALTS];
+    for (size_t salt = 0; salt < SALTS; salt++) {
+        peaks[salt] = weighted_peak(shape, members, (uint8_t)salt, chooses);
+    }
+    qsort(peaks, SALTS, sizeof(peaks[0]), compare_peaks);
+    return (peaks[SALTS / 2 - 1] + peaks[SALTS / 2]) / 2;
+}
+
+Test(token_choice, is_no_worse_than_random_with_weights_or_unequal_zones, TIER_CI) {
+    static const struct shape shapes[] = {
+        {"a", "123"}, {"a", "1118"},  {"ab", "124"},     {"abc", "1124"},  {"abcde", "123"},
+        {"aab", "1"}, {"aabbc", "1"}, {"aaabbcde", "1"}, {"aabcd", "123"}, {"aaaaaaabbc", "1"}};
+    for (size_t i = 0; i < sizeof(shapes) / sizeof(shapes[0]); i++) {
+        const double chosen = median_peak(shapes[i], 12, true);
+        const double random = median_peak(shapes[i], 12, false);
+        cr_expect_leq(chosen, random + 1e-9, "zones %s, weights %s: %.3f, but random tokens %.3f",
+                      shapes[i].zones, shapes[i].weights, chosen, random);
+    }
+}
+
+Test(token_choice, is_available_to_applications) {
+    struct memory memory;
+    memory_init(&memory, NULL);
+    struct world *world = joined(10, 2, RING_CANDIDATES, &memory);
+    struct henge_ring_member *members = world_plain(world);
+    struct henge_ring_parameters parameters = {.size_bytes = sizeof(parameters)};
+    memcpy(parameters.salt, world->parameters.salt, sizeof(parameters.salt));
+    uint8_t choices[HENGE_RING_CHOICES_BYTES];
+    cr_assert_eq(henge_ring_choose_tokens(&parameters, members, 10, 9, 0, choices), HENGE_OK);
+    cr_assert_arr_eq(choices, world->choices[9], sizeof(choices));
+    cr_assert_eq(henge_ring_choose_tokens(&parameters, members, 10, 10, 0, choices), HENGE_INVALID);
+    members[9].vnodes = members[9].weight = UINT16_MAX;
+    members[9].ring_state = HENGE_RING_JOINING;
+    cr_assert_eq(henge_ring_choose_tokens(&parameters, members, 10, 9, 0, choices), HENGE_INVALID);
+    free(members);
     world_free(world);
 }
 
@@ -220,7 +301,7 @@ Test(token_choice, frees_everything_when_an_allocation_fails) {
         cr_assert((status == HENGE_OK) == (choices[0] != 0));
         cr_assert_eq(atomic_load(&memory.held_bytes[HENGE_MEMORY_RING]), held);
     }
-    cr_assert_geq(failures, 5);
+    cr_assert_geq(failures, 2);
     ring_destroy(&memory, ring);
     world_free(world);
 }
