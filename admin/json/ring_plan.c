@@ -10,11 +10,14 @@
 #include <string.h>
 
 enum { WEIGHT_MAX = 100, VNODES_MAX = 1000, OWNERS_DEFAULT = 3 };
+enum { CHOOSERS_MAX = 256 }; /* each one builds a ring, so any further ones keep their tokens */
 
 /* One of the two rings, and the load of each slot. */
 struct side {
     struct henge_ring_member *members;
     size_t count;
+    uint8_t (*choices)[HENGE_RING_CHOICES_BYTES]; /* of the members that choose in the preview */
+    size_t choosers_count;
     struct henge_ring *ring;
     struct ring_load load;
     uint32_t owners_per_key;
@@ -219,6 +222,7 @@ static bool side_init(struct side *side, const struct ring_plan *plan, size_t ad
 static void side_deinit(struct side *side) {
     henge_ring_destroy(side->ring);
     free(side->members);
+    free(side->choices);
     ring_load_release(&side->load);
 }
 
@@ -332,25 +336,58 @@ static json_t *compare(const struct side *before, const struct side *after, size
     return document;
 }
 
-/* Whether a member would have virtual nodes for which it has not chosen tokens yet. Its choices
- * depend on the ring at that time. */
-static bool chooses_tokens(const struct ring_plan *plan, const struct side *before,
-                           const struct side *after) {
-    bool has_choices = plan->has_token_choices, gains_tokens = false;
-    for (size_t i = 0; i < before->count; i++) {
-        has_choices |= before->members[i].choices_bytes > 0;
+static bool new_members_choose(const struct ring_plan *plan) {
+    bool has_choices = plan->has_token_choices;
+    for (size_t i = 0; i < plan->count; i++) {
+        has_choices |= plan->members[i].choices_bytes > 0;
     }
-    for (size_t i = 0; has_choices && i < after->count; i++) {
-        const struct henge_ring_member *old = find(before, after->members[i].name);
-        const int points = after->members[i].vnodes * after->members[i].weight;
-        gains_tokens |= points > (old != NULL ? old->vnodes * old->weight : 0);
+    return has_choices;
+}
+
+/* Lets the member choose as a node does, among the first `count`. Returns false if that fails. */
+static bool choose(struct side *side, const struct ring_plan *plan, size_t count, size_t index,
+                   uint32_t kept, struct reason *reason) {
+    struct henge_ring_parameters parameters = *plan->parameters;
+    parameters.which = HENGE_RING_NEXT;
+    uint8_t *choices = side->choices[side->choosers_count++];
+    const enum henge_status status =
+        henge_ring_choose_tokens(&parameters, side->members, count, index, kept, choices);
+    if (status != HENGE_OK) {
+        return reason_set(reason, "the ring cannot be built: %s", henge_status_text(status));
     }
-    return gains_tokens;
+    side->members[index].choices = choices;
+    side->members[index].choices_bytes = HENGE_RING_CHOICES_BYTES;
+    return true;
+}
+
+/* Members that have chosen before do so for a higher weight. Then the last `added` members join,
+ * one at a time. */
+static bool choose_all(const struct side *before, struct side *after, const struct ring_plan *plan,
+                       size_t added, struct reason *reason) {
+    const size_t staying = after->count - added;
+    const bool do_joiners_choose = new_members_choose(plan);
+    bool is_good = true;
+    after->choices = calloc(CHOOSERS_MAX, sizeof(*after->choices));
+    if (after->choices == NULL) {
+        return reason_set(reason, "out of memory");
+    }
+    for (size_t i = 0; is_good && i < after->count && after->choosers_count < CHOOSERS_MAX; i++) {
+        const struct henge_ring_member *member = &after->members[i];
+        if (i >= staying && do_joiners_choose && member->weight > 0) {
+            is_good = choose(after, plan, i + 1, i, 0, reason);
+        } else if (i < staying && member->choices_bytes > 0) {
+            const uint16_t old_weight = find(before, member->name)->weight;
+            const uint32_t had = (uint32_t)member->vnodes * old_weight;
+            const uint32_t chosen = 2 * (uint32_t)member->choices_bytes;
+            const uint32_t kept = had > chosen ? had : chosen;
+            is_good = member->weight <= old_weight || choose(after, plan, staying, i, kept, reason);
+        }
+    }
+    return is_good;
 }
 
 /* Why the real change may move other keys than the preview, or NULL if it is exact. */
-static const char *inexactness(const struct ring_plan *plan, const struct side *before,
-                               const struct side *after) {
+static const char *inexactness(const struct ring_plan *plan, const struct side *after) {
     if (plan->source == RING_PLAN_MANAGED) {
         return "it starts from what the listed members advertise, which may differ from the "
                "managed topology; 'henge topology drain', 'out', 'weight' and 'replace' with "
@@ -366,9 +403,9 @@ static const char *inexactness(const struct ring_plan *plan, const struct side *
                    "have ended";
         }
     }
-    return chooses_tokens(plan, before, after)
-               ? "with ring.token_choices, members choose their new tokens only when the change is "
-                 "made"
+    return after->choosers_count > 0
+               ? "it assumes that members choose their new tokens (ring.token_choices) one at a "
+                 "time and after any removals; another order gives other tokens"
                : NULL;
 }
 
@@ -389,7 +426,9 @@ static bool sides_make(struct side *before, struct side *after, const struct rin
            weigh_all(after, json_object_get(request, "weights"), reason) &&
            remove_all(after, json_object_get(request, "remove"), reason) &&
            add_all(after, plan, added, reason) &&
-           place_all(after, json_object_get(request, "placements"), reason);
+           place_all(after, json_object_get(request, "placements"), reason) &&
+           (plan->source != RING_PLAN_GOSSIP ||
+            choose_all(before, after, plan, json_array_size(added), reason));
 }
 
 json_t *ring_plan_json(const struct ring_plan *plan, const json_t *request,
@@ -420,7 +459,7 @@ json_t *ring_plan_json(const struct ring_plan *plan, const json_t *request,
         document = compare(&before, &after, (size_t)owners, reason_out);
     }
     if (document != NULL) {
-        put_exactness(document, inexactness(plan, &before, &after));
+        put_exactness(document, inexactness(plan, &after));
     }
     side_deinit(&before);
     side_deinit(&after);

@@ -97,7 +97,7 @@ static uint64_t rings_bytes(const struct henge_config *config) {
         4 * KIB + (points + min_of(points, 16384)) * point_bytes + slots * SLOT_BYTES;
     const uint64_t rings = holders * 2 * (1 + roles_count(config->ring_roles)) + 1;
     const uint64_t own_points =
-        config->ring_token_choices > 1 ? (uint64_t)config->vnodes * RECORD_WEIGHT_MAX : 0;
+        config->ring_token_choices != 1 ? (uint64_t)config->vnodes * RECORD_WEIGHT_MAX : 0;
     const uint64_t copies = 2 + 5; /* a receive buffer that doubles, and the buffers for its file */
     const uint64_t nearby = config->ring_compact != 0 ? 0 : KIB + points * NEARBY_POINT_BYTES;
     return rings * ring + holders * nearby + (points + own_points) * POINT_SCRATCH_BYTES +

@@ -52,7 +52,7 @@ enum henge_status henge_node_set_weight(struct henge_node *node, unsigned weight
         return HENGE_STOPPED;
     }
     const enum henge_status status = node_control(node, &control);
-    if (status == HENGE_OK && node->config.ring_token_choices > 1) {
+    if (status == HENGE_OK && node->config.ring_token_choices != 1) {
         (void)maintenance_write(node); /* the new tokens; a failure is logged and retried */
     }
     node_exit(node);

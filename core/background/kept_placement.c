@@ -76,11 +76,27 @@ bool kept_placement_open(struct henge_node *node, char *reason, size_t capacity)
     return false;
 }
 
+static void apply_default_tokens(const struct henge_node *node, struct record_fields *self,
+                                 struct membership_settings *settings) {
+    const struct henge_config *config = &node->config;
+    const struct saved_placement *saved = &node->files.placement;
+    settings->chooses_tokens_first = has_keys_to_keep(node) && config->ring_await_data != 0 &&
+                                     node->files.is_unused && config->topology_store[0] == '\0';
+    settings->has_token_choices = settings->chooses_tokens_first;
+    if (saved->has_place) {
+        self->choices = saved->tokens.choices;
+        self->choices_bytes = saved->tokens.choices_bytes;
+    }
+}
+
 void kept_placement_apply(const struct henge_node *node, struct record_fields *self,
                           struct membership_settings *settings) {
     const struct saved_placement *saved = &node->files.placement;
     const bool keeps = has_keys_to_keep(node) && !adopts_configuration(node);
     settings->inherits_placement = keeps && !saved->exists;
+    if (node->config.ring_token_choices == 0) {
+        apply_default_tokens(node, self, settings);
+    }
     if (!keeps || !saved->has_place) {
         return;
     }
@@ -101,8 +117,11 @@ void kept_placement_collect(const struct henge_node *node, struct saved_placemen
     struct record_fields own;
     membership_own_fields(gossip->membership, &own);
     const bool is_storage = gossip->settings.ring_removal_delay_ns == UNTIL_REMOVED;
+    /* Tokens that were chosen by default are saved nowhere else, so they outlive the policy. */
+    const bool has_default_tokens = gossip->settings.token_choices == 0 && own.choices_bytes > 0;
     /* A managed topology records the placement itself. */
-    const bool has_place = is_storage && own.weight > 0 && gossip->topology == NULL &&
+    const bool has_place = (is_storage || has_default_tokens) && own.weight > 0 &&
+                           gossip->topology == NULL &&
                            membership_member(gossip->membership, 0)->status != HENGE_LEFT;
     /* Until it has joined, a member may yet take over a predecessor's placement. */
     const bool is_final = counter_get(&gossip->counters.is_joined) != 0 &&

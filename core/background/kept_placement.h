@@ -9,6 +9,10 @@
  *   3. The predecessor whose place it takes (membership/protocol/lifecycle/place.h).
  *   4. Its configuration.
  *
+ * Unless ring.token_choices is set, a member chooses tokens only where that cannot move a key: it
+ * awaits its data, no process has used its data_dir, and it has no managed topology. It then keeps
+ * the saved tokens, even in the first case.
+ *
  * The salt is a secret that is not saved, so a member with another one refuses to start. The
  * condition placement_kept reports all other differences from the configuration. */
 #ifndef CORE_BACKGROUND_KEPT_PLACEMENT_H

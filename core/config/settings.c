@@ -257,10 +257,11 @@ static const struct setting settings[] = {
     SETTING("ring.roles", ring_roles, roles, "up to 4 roles, comma separated", UNSET,
             "Roles that each get a dedicated ring of their members, in addition to the ring "
             "of all members. Each ring costs memory and build time."),
-    NUMBER("ring.token_choices", ring_token_choices, 1, 16, PRESET(1, 1, 1),
+    NUMBER("ring.token_choices", ring_token_choices, 0, 16, PRESET(0, 0, 0),
            "Candidate positions that a joining member evaluates for each virtual node. Raise "
-           "it for a more even key distribution with fewer vnodes; joining then takes "
-           "longer."),
+           "it for a more even key distribution; joining then takes longer. 0 means 16 in gossip "
+           "mode with ring.policy = storage, ring.await_data and an unused data_dir, and "
+           "otherwise 1."),
     SETTING("ring.even_zones", ring_even_zones, yes_no, "yes | no", ALWAYS(0),
             "Spreads the owners of a key evenly over the zones of a token ring. Enable it in a new "
             "cluster with more replicas than zones. Nodes whose values differ cannot join each "

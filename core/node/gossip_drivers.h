@@ -44,6 +44,7 @@ void gossip_placement_deinit(struct gossip_node *node);
 void gossip_tokens_init(struct gossip_node *node);
 /* Chooses the tokens of a joining node when that is due. */
 void gossip_tokens_step(struct gossip_node *node, uint64_t now_ns);
+void gossip_tokens_rings_published(struct gossip_node *node);
 
 /* gossip_slots.c */
 

@@ -54,7 +54,7 @@ struct gossip_node_settings {
     uint64_t publish_window_max_ns;
     uint32_t live_views_max;
     uint32_t ring_points_max;
-    uint32_t token_choices; /* candidates per virtual node; 1: always use the first */
+    uint32_t token_choices; /* ring.token_choices; 0: the default, see gossip_tokens.c */
     bool has_compact_rings;
     bool tracks_paths; /* probe.reachability */
     /* The node has no readers until gossip_node_read. Views and rings are not built, but their
@@ -133,6 +133,7 @@ struct gossip_node {
         uint64_t due_ns;   /* when to check again */
         uint64_t from_ns;  /* the earliest time to choose them; 0: not joined yet */
         uint64_t until_ns; /* the latest */
+        bool was_choosing; /* when the rings were last published */
     } tokens;
 
     /* Written by gossip_events.c. */
@@ -264,6 +265,8 @@ enum henge_status gossip_node_adopt_topology(struct gossip_node *node, const voi
  * until the record changes. */
 bool gossip_node_token_selection_of(const struct gossip_node *node, const uint8_t **choices_out,
                                     uint8_t *bytes_out);
+/* Returns whether the published rings may have other tokens for this node than it will choose. */
+bool gossip_node_has_tentative_tokens(const struct gossip_node *node);
 /* Like membership_set_payload. If the node has chosen its tokens, it also chooses those of any new
  * virtual nodes. */
 enum henge_status gossip_node_set_weight(struct gossip_node *node, uint16_t weight,

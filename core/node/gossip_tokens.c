@@ -16,8 +16,7 @@
  * concurrent choices are worse than none.
  *
  * Choices persist in data_dir, and a seed returns them to a member that restarts within
- * dead_shown_s. They balance primaries, but balance replicas only when the number of zones equals
- * the number of replicas. */
+ * dead_shown_s. core/background/kept_placement.h says which members choose by default. */
 #include "base/clock.h"
 #include "core/node/gossip_drivers.h"
 #include "core/node/gossip_node.h"
@@ -120,12 +119,13 @@ static enum henge_status choose_among(const struct gossip_node *node, struct rin
     if (status != HENGE_OK) {
         return status;
     }
+    const uint32_t candidates = node->settings.token_choices;
     const struct ring_choice choice = {.parameters = &parameters,
                                        .ring = ring,
                                        .members = members,
                                        .count = count,
                                        .self = self,
-                                       .candidates = node->settings.token_choices,
+                                       .candidates = candidates != 0 ? candidates : RING_CANDIDATES,
                                        .kept = kept};
     status = ring_choose(node->memory, &choice, choices_out);
     ring_destroy(node->memory, ring);
@@ -196,10 +196,28 @@ bool gossip_node_token_selection_of(const struct gossip_node *node, const uint8_
            node->has_joined;
 }
 
+bool gossip_node_has_tentative_tokens(const struct gossip_node *node) {
+    if (membership_is_choosing_tokens(node->membership)) {
+        /* A node that has always been alone owns everything, whatever it chooses. */
+        return node->tokens.from_ns != 0 || membership_table(node->membership)->live_count > 0;
+    }
+    return node->tokens.was_choosing && gossip_node_is_ring_pending(node);
+}
+
+void gossip_tokens_rings_published(struct gossip_node *node) {
+    node->tokens.was_choosing = membership_is_choosing_tokens(node->membership);
+}
+
+/* By default, a node chooses only while it has no data, and only if its record decides its keys. */
+static bool forgoes_choice(const struct gossip_node *node) {
+    return node->settings.token_choices == 0 &&
+           (!membership_is_awaiting_data(node->membership) || node->installed != NULL);
+}
+
 /* Chooses if that is due, and otherwise sets tokens.due_ns. */
 static enum henge_status select_tokens(struct gossip_node *node, enum membership_join_state state,
                                        uint64_t now_ns) {
-    if (state == JOIN_REFUSED) {
+    if (state == JOIN_REFUSED || forgoes_choice(node)) {
         return make_active(node, NULL, 0, now_ns);
     }
     if (now_ns < node->tokens.from_ns) {
@@ -241,7 +259,7 @@ void gossip_tokens_step(struct gossip_node *node, uint64_t now_ns) {
     }
     bool is_alone = gossip_node_membership(node).alive <= 1;
     if (node->tokens.from_ns == 0) {
-        if (state == JOIN_IN_PROGRESS && is_alone) {
+        if (state == JOIN_IN_PROGRESS && is_alone && !forgoes_choice(node)) {
             return; /* JOINING or not, it owns everything */
         }
         node->tokens.from_ns = now_ns + membership_dissemination_bound_ns(membership);

@@ -57,6 +57,9 @@ static void report_published(const struct gossip_node *node, bool has_fresh_ring
 static void finish(struct gossip_node *node, uint64_t now_ns, bool with_ring) {
     const bool has_new_epoch = node->publication.is_epoch_pending;
     publication_done(&node->publication, now_ns, with_ring);
+    if (with_ring) {
+        gossip_tokens_rings_published(node);
+    }
     if (with_ring && ring_set_is_refused(&node->rings)) {
         counter_add(&node->counters.rings_refused, 1);
     }

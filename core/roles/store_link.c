@@ -353,7 +353,7 @@ void store_links_destroy(struct henge_node *node) {
     }
 }
 
-static void take(struct store_link *link, struct store_call *call) {
+static void take(const struct henge_node *node, struct store_link *link, struct store_call *call) {
     const bool is_full = link->rings_count == STORE_RINGS_MAX;
     call->rings_count = link->rings_count - is_full;
     for (uint32_t i = 0; i < call->rings_count; i++) {
@@ -362,6 +362,9 @@ static void take(struct store_link *link, struct store_call *call) {
             .number = link->rings[i].number,
             .follows_gap = link->rings[i].follows_gap};
     }
+    link->has_tentative_tokens =
+        gossip_node_has_tentative_tokens(node->gossip) || (link->has_tentative_tokens && is_full);
+    call->has_tentative_tokens = link->has_tentative_tokens;
     call->changes = link->changes;
     call->datagrams = link->datagrams;
     call->has_lost_changes = link->has_lost_changes;
@@ -433,7 +436,7 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
     case STORE_ATTACH:
         return attach(node, call);
     case STORE_TAKE:
-        take(call->link, call);
+        take(node, call->link, call);
         store_record_unlisted(node, call->unlisted);
         return HENGE_OK;
     case STORE_GIVE:

@@ -85,6 +85,7 @@ struct store_link {
     bool awaits_data;
     bool has_majority, has_role_majority; /* the node's, when the store was last woken for them */
     bool has_lost_majority;               /* since the last TAKE */
+    bool has_tentative_tokens;            /* as of the last TAKE */
     double zone_risk;                     /* ring_zone_risk of the last current ring */
     struct henge_condition_state conditions[STORE_CONDITIONS];
     uint8_t percent; /* see STORE_PROGRESS */
@@ -117,6 +118,7 @@ struct store_call {
     uint32_t rings_count;
     struct store_notes changes, datagrams;
     bool has_lost_changes, has_lost_majority;
+    bool has_tentative_tokens; /* the node has yet to choose its ranges, so these rings lack them */
     struct store_unlisted *unlisted;
 
     /* GIVE */

@@ -96,6 +96,17 @@ static void set_aside(const struct node_files *files, const char *suffix,
               data_file_path(&file, path), cause, is_aside ? "; renamed it to *.unused" : "");
 }
 
+/* Even a damaged file shows that the member has run before. */
+static bool has_any_file(const struct node_files *files) {
+    for (size_t i = 0; i < sizeof(risks) / sizeof(risks[0]); i++) {
+        const struct data_file file = file_of(files, risks[i].suffix);
+        if (data_file_size(&file) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* If the configured weight has changed since the file was written, it takes precedence. */
 static void ring_settings_take(struct node_files *files) {
     struct ring_settings *ring = &files->ring;
@@ -346,6 +357,7 @@ void node_files_open(struct node_files *files, uint64_t wall_ms) {
     const struct henge_config *config = files->config;
     struct failure failure = {.suffix = NULL};
     pthread_mutex_init(&files->lock, NULL);
+    files->is_unused = !has_any_file(files);
     enum henge_status status =
         generation_file_read(config->data_dir, config->name, &files->generations_written);
     if (status != HENGE_OK) {

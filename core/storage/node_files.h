@@ -39,6 +39,7 @@ struct node_files {
     struct generations generations_written;
     /* The generation of the previous process, or 0. Constant after startup. */
     uint64_t previous_generation;
+    bool is_unused; /* no earlier process has left any file. Constant after startup. */
     struct ring_settings ring_written;
     struct tokens tokens;
     struct saved_placement placement;

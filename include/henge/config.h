@@ -198,8 +198,9 @@ struct henge_config {
     /* ring.roles: up to 4 comma-separated roles, each of which gets a dedicated ring: see
      * henge_view_ring_of_role. */
     char ring_roles[HENGE_RING_ROLES_BYTES];
-    /* ring.token_choices: 1..16 (1). Candidate tokens that a new member evaluates per virtual node.
-     * More of them distribute keys more evenly, but add seconds to a join: docs/ring.md. */
+    /* ring.token_choices: 0..16 (0). Candidate tokens that a new member evaluates per virtual node.
+     * More of them distribute keys more evenly, but add seconds to a join. 0 means 16 for a new
+     * member of a storage cluster, and 1 otherwise: docs/ring.md has the conditions. */
     uint32_t ring_token_choices;
     /* publish.window_ms: 0..60000 (250). The first membership change after an idle period builds a
      * new ring immediately. Later changes are batched until none has arrived for this long.

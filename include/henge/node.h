@@ -82,8 +82,8 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_check(struct henge_ru
  * remaining addresses are tried in later attempts.
  *
  * Concurrent calls share one join: it uses the most recently passed seeds, and all callers get the
- * same result. With ring.token_choices > 1, a node that joins for the first time remains JOINING
- * until it has chosen its tokens, which takes from half a second to a few seconds.
+ * same result. A new node that chooses its tokens (ring.token_choices) remains JOINING until it has
+ * done so, which takes from half a second to a few seconds.
  * [may block, timeout_ms plus up to 250 ms for name resolution] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_join(struct henge_node *node,
                                                                 const char *const *seeds,
@@ -152,7 +152,7 @@ henge_node_set_metadata(struct henge_node *node, const char *key, const char *va
 /* Sets the node's weight, 0..100, which multiplies its number of virtual nodes. Its share of the
  * keys is roughly proportional to the weight, and a node with weight 0 owns none. The value stays
  * in effect until the next call or until the node is destroyed; henge_node_keep_ring_settings
- * persists it. With ring.token_choices > 1, the tokens chosen for the new weight are saved in
+ * persists it. Any tokens chosen for the new weight (ring.token_choices) are saved in
  * data_dir before the call returns. [may block, about a millisecond, or for that disk write] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_set_weight(struct henge_node *node,
                                                                       unsigned weight);

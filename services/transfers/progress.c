@@ -90,7 +90,7 @@ static enum henge_status take_input(struct henge_transfers *transfers, uint32_t 
     struct memory *memory = transfers->env->memory;
     struct store_call input = {.operation = STORE_TAKE, .unlisted = &transfers->unlisted};
     if (atomic_load_explicit(&transfers->link->has_input, memory_order_relaxed) ||
-        transfers->progress.must_retake) {
+        transfers->progress.must_retake || transfers->roster.has_tentative_tokens) {
         const enum henge_status status = store_call(transfers, &input);
         if (status != HENGE_OK) {
             return status;
@@ -101,6 +101,7 @@ static enum henge_status take_input(struct henge_transfers *transfers, uint32_t 
     }
     bool has_memory = take_rings(transfers, &input, released_out);
     has_memory &= take_members(transfers, &input);
+    roster_update_pending(transfers, input.has_tentative_tokens);
     /* The notice of an absence can come after the majority is back, which would be too late. */
     if (input.has_lost_majority && transfers->disk.is_covered) {
         schedule_add(&transfers->schedule, CHORE_DOUBT_DISK);

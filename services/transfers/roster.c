@@ -326,8 +326,13 @@ static bool take_members(struct henge_transfers *transfers, const struct henge_v
             peer->request_ns = peer->request_wait_ns = 0;
         }
     }
-    transfers->roster.is_pending = lacks_member && henge_view_is_ring_pending(view);
+    transfers->roster.lacks_member = lacks_member && henge_view_is_ring_pending(view);
     return true;
+}
+
+void roster_update_pending(struct henge_transfers *transfers, bool has_tentative_tokens) {
+    transfers->roster.has_tentative_tokens = has_tentative_tokens;
+    transfers->roster.is_pending = transfers->roster.lacks_member || has_tentative_tokens;
 }
 
 static void evaluate_peer(struct henge_transfers *transfers, struct store_peer *peer) {

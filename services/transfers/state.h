@@ -65,12 +65,14 @@ struct roster {
     uint64_t scans;
     uint64_t own_stores; /* hash of this node's stores, on which the pairing depends */
     uint32_t absences;
-    bool has_shared_names; /* two members have had stores of the same name */
-    bool is_pending;       /* a member with a weight is not in the rings yet */
-    bool has_outsiders;    /* a store is up on a member that is not in the current ring */
-    bool has_had_peers;    /* another member has been known */
-    bool is_departing;     /* it is DRAINING, and outside the next ring */
-    bool reaches_holders;  /* most of the peers that own or hold a range are ALIVE */
+    bool has_shared_names;     /* two members have had stores of the same name */
+    bool lacks_member;         /* a member with a weight is not in the rings yet */
+    bool has_tentative_tokens; /* this member is in them, but has yet to choose its tokens */
+    bool is_pending;           /* either of those */
+    bool has_outsiders;        /* a store is up on a member that is not in the current ring */
+    bool has_had_peers;        /* another member has been known */
+    bool is_departing;         /* it is DRAINING, and outside the next ring */
+    bool reaches_holders;      /* most of the peers that own or hold a range are ALIVE */
     _Atomic bool sees_majority;
     uint32_t holders_missing; /* those that are down, and in neither ring */
 };

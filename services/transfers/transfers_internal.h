@@ -169,6 +169,8 @@ bool roster_reaches_owners(const struct henge_transfers *transfers);
 void roster_publish_majority(struct henge_transfers *transfers);
 void roster_mark_out(struct henge_transfers *transfers, struct store_peer *peer);
 bool roster_scan(struct henge_transfers *transfers, const struct henge_view *view);
+/* Call after each input and scan. The argument is that of struct store_call. */
+void roster_update_pending(struct henge_transfers *transfers, bool has_tentative_tokens);
 
 /* inquiries.c */
 /* Returns the peer, or NULL if it is down or has restarted since it was asked. */

@@ -56,6 +56,7 @@ henge_compat_test(programs programs.sh NEEDS henge_admin_shared)
 henge_compat_test(applications applications.py NEEDS example_kv)
 henge_compat_test(daemons daemons.sh WAITS 50
     ARGUMENTS $<TARGET_FILE:test_compat> ${HENGE_RESULTS}/compat_daemons.tap)
+henge_compat_test(tokens tokens.py WAITS 10)
 henge_compat_test(messengers messengers.sh NEEDS henge_shared)
 henge_compat_test(oracle oracle.sh NEEDS data_oracle)
 henge_compat_test(stability stability.sh NEEDS mixed_cluster)

@@ -68,8 +68,9 @@ henge_sim_test(sim_history_command TIER ci SANITIZED long
 henge_unit_test(test_history_store TIER ci SOURCES test_history_store.c LINK sim_history)
 henge_sim_test(sim_store_histories TIER ci SANITIZED long
     PROGRAM henge_sim ARGUMENTS --history --store --seeds 20)
+# While only some members declare their quorum, other seeds and tokens find what that leaves unprotected.
 henge_sim_test(sim_quorum_histories_some TIER ci SANITIZED long
-    PROGRAM henge_sim ARGUMENTS --history --store --quorum some --seeds 5)
+    PROGRAM henge_sim ARGUMENTS --history --store --quorum some --seeds 5 --set ring.token_choices=1)
 if(TARGET mutant_protocol)
     henge_sim_test(history_mutants TIER ci SOURCES history_mutants.c LINK sim_history)
     add_library(mutant_transfers OBJECT EXCLUDE_FROM_ALL)

@@ -27,6 +27,11 @@ static bool is_shown_joining(const struct node_state *state) {
     return member_own(state)->record->ring_state == HENGE_RING_JOINING;
 }
 
+/* With the storage policy, a node that may hold data keeps its tokens, even if it joins later. */
+static void note_data(struct ring_place *place, const struct node_state *state) {
+    place->has_chosen_tokens |= place->starts_joining && node_state_keeps_dead_owners(state);
+}
+
 void place_want(struct ring_place *place, const struct node_state *state, uint8_t wanted) {
     /* Cancelling a drain gains no place either, if the data can be fetched first. Otherwise, the
      * command is the owner's word that the data is there. */
@@ -34,6 +39,7 @@ void place_want(struct ring_place *place, const struct node_state *state, uint8_
         wanted == HENGE_RING_ACTIVE && place->drains_without_place && place->can_refill;
     place->drains_without_place = wanted == HENGE_RING_DRAINING && !state->owners->is_placed &&
                                   (place->drains_without_place || is_shown_joining(state));
+    note_data(place, state);
     place->is_choosing_tokens = place->starts_joining = false;
     place->wanted = wanted;
 }
@@ -42,6 +48,9 @@ void place_await_data(struct ring_place *place, const struct node_state *state, 
     /* The caller may have seen the provisional JOINING record of a node that has since resumed. */
     if (awaits_data && place->has_resumed && !is_shown_joining(state)) {
         return;
+    }
+    if (!awaits_data) {
+        note_data(place, state);
     }
     place->awaits_data = awaits_data;
 }

@@ -120,7 +120,9 @@ static void configure(const struct member *member, struct henge_config *config) 
         set_number(config, "ring.rejoin_hold_ms", 0);
         set_number(config, "topology.replicas", parameters->replicas);
     }
-    config->ring_token_choices = is_client(member) ? 1 : parameters->token_choices;
+    if (!is_client(member) && parameters->token_choices > 1) { /* otherwise the default */
+        config->ring_token_choices = parameters->token_choices;
+    }
     config->ring_await_data = parameters->awaits_data && !is_client(member);
 }
 

@@ -39,7 +39,7 @@ static const struct number_key {
     {"ring.removal_delay_ms", 0, 86400000, 0},
     {"ring.rejoin_hold_ms", 0, 600000, 5000},
     {"ring.forget_dead_ms", 0, 2592000000, 0},
-    {"ring.token_choices", 1, 16, 1},
+    {"ring.token_choices", 0, 16, 0},
     {"ring.placement_version", 0, 1000000000, 0},
     {"ring.points_max", 1000, 16777216, 16777216},
     {"ring.installed_bytes_max", 1024, 33554432, 33554432},

@@ -258,7 +258,7 @@ Test(ring_plan, an_estimate_says_that_it_is_one) {
     expect_estimate(&plan, add, NULL);
     plan.has_token_choices = true;
     expect_estimate(&plan, add, "ring.token_choices");
-    expect_estimate(&plan, "{\"weights\":[{\"name\":\"n1\",\"weight\":2}]}", "ring.token_choices");
+    expect_estimate(&plan, "{\"weights\":[{\"name\":\"n1\",\"weight\":2}]}", NULL);
     expect_estimate(&plan, remove, NULL);
 
     plan = plan_of(6, 3); /* a router that lacks the setting of its servers */

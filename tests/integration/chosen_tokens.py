@@ -1,0 +1,41 @@
+#!/usr/bin/env python3
+"""chosen_tokens.py: storage servers choose their tokens by default, as `henge ring plan` predicts.
+
+Exit codes: 0 passed, 1 failed.
+"""
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness.daemons import DaemonTest  # noqa: E402
+
+
+class ChosenTokens(DaemonTest):
+    def start_server(self, name, zone):
+        self.start(name, "--zone", zone, "--ring-policy", "storage", "--ring-await-data", "yes",
+                   "--data-dir", self.work)
+
+    def await_ring(self, plan, field, name="n0"):
+        wanted = plan["after"]["ring_fingerprint"]
+        self.until(field, lambda: self.json(name, "ring")[field] == wanted)
+
+    def test_the_plan_predicts_joins_and_a_higher_weight(self):
+        self.start_server("n0", "z0")
+        self.henge("n0", "activate")
+        for number in range(1, 6):
+            name, zone = f"n{number}", f"z{number % 2}"
+            plan = self.json("n0", "ring", "plan", "--add", f"{name}:{zone}")
+            self.start_server(name, zone)
+            self.await_ring(plan, "next_fingerprint")
+            self.henge(name, "activate")
+            self.await_ring(plan, "ring_fingerprint")
+        self.assertLess(self.json("n0", "ring")["replica_balance"], 1.05)
+        self.await_ring(plan, "ring_fingerprint", "n3")
+        plan = self.json("n0", "ring", "plan", "--weight", "n3=2")
+        self.henge("n3", "set-weight", "2")
+        self.await_ring(plan, "ring_fingerprint")
+
+
+if __name__ == "__main__":
+    unittest.main()
