@@ -7,7 +7,7 @@ henge_tool_parts(henge_command
     henge/cluster/directory.c henge/cluster/options.c henge/cluster/processes.c
     henge/cluster/status.c henge/cluster/up.c henge/inspect/check.c henge/inspect/events.c
     henge/inspect/explain.c henge/inspect/explain_member.c henge/inspect/info.c
-    henge/inspect/load.c
+    henge/inspect/load.c henge/inspect/lookup_stream.c
     henge/inspect/lookup.c henge/inspect/members.c henge/inspect/status.c henge/inspect/top.c
     henge/inspect/top_screen.c henge/inspect/wait.c henge/keys/keygen.c henge/keys/keys.c
     henge/manage/changes.c henge/manage/config.c henge/manage/evict.c henge/manage/report_check.c

@@ -114,6 +114,8 @@ henge_integration_test(handlers TIER ci SANITIZED long SCRIPT handlers.py)
 add_executable(ring_installer ring_installer.c)
 target_link_libraries(ring_installer PRIVATE henge_static)
 add_dependencies(integration_tests ring_installer)
+henge_integration_test(chosen_tokens TIER ci SCRIPT chosen_tokens.py)
+henge_integration_test(lookup_stream TIER ci SCRIPT lookup_stream.py)
 henge_integration_test(explain TIER ci SANITIZED long
     SCRIPT explain.py ARGUMENTS $<TARGET_FILE:ring_installer>)
 henge_waits(5 http_clients handlers explain)

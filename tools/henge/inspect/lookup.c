@@ -4,16 +4,19 @@
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/table.h"
 #include "tools/henge/cli/verbs.h"
+#include "tools/henge/inspect/lookup_stream.h"
 
 #include <henge/ring.h>
 
-#include <errno.h>
 #include <inttypes.h>
+
+enum { OPTION_STDIN = 0x200 };
 
 struct lookup_options {
     const char *key;
     long count;
     bool with_explanation;
+    bool reads_stdin;
 };
 
 static error_t lookup_parse(int key, char *argument, struct argp_state *state) {
@@ -25,18 +28,25 @@ static error_t lookup_parse(int key, char *argument, struct argp_state *state) {
     case 'e':
         options->with_explanation = true;
         return 0;
+    case OPTION_STDIN:
+        options->reads_stdin = true;
+        return 0;
     case ARGP_KEY_ARG:
         if (options->key != NULL) {
             argp_error(state,
                        "unexpected argument \"%s\": look up one key at a time, and quote it if it "
-                       "contains spaces",
+                       "contains spaces, or use --stdin",
                        argument);
         }
         options->key = argument;
         return 0;
-    case ARGP_KEY_NO_ARGS:
-        argp_error(state, "missing key: henge lookup KEY");
-        return EINVAL;
+    case ARGP_KEY_END:
+        if (options->reads_stdin && (options->key != NULL || options->with_explanation)) {
+            argp_error(state, "--stdin cannot be combined with a key or with --explain");
+        } else if (!options->reads_stdin && options->key == NULL) {
+            argp_error(state, "missing key: henge lookup KEY");
+        }
+        return 0;
     default:
         return ARGP_ERR_UNKNOWN;
     }
@@ -108,17 +118,23 @@ int verb_lookup(int argc, char **argv) {
     static const struct argp_option list[] = {
         {"count", 'n', "R", 0, "Show R owners (1 to 8), in order of preference", 0},
         {"explain", 'e', NULL, 0, "Show the ring walk that selects the owners", 0},
+        {"stdin", OPTION_STDIN, NULL, 0,
+         "Read one key per line, and print a line with each key and its owners in the current ring",
+         0},
         {0}};
     static const struct argp argp = {
         .options = list,
         .parser = lookup_parse,
-        .args_doc = "KEY",
+        .args_doc = "KEY\n--stdin",
         .doc =
             "Shows the members that own KEY, which must be UTF-8 text. Owners are placed in "
             "distinct zones if there are enough zones. Under a managed topology, also shows the key's primary.",
         .children = common_options_child};
     struct lookup_options options = {.count = 1};
     command_parse(&argp, argc, argv, &options);
+    if (options.reads_stdin) {
+        return lookup_stream((size_t)options.count);
+    }
     json_t *key = json_string(options.key);
     if (key == NULL) {
         (void)command_fail("the key is not valid UTF-8");

@@ -1,0 +1,252 @@
+/* lookup_stream.c - see lookup_stream.h. */
+#include "tools/henge/inspect/lookup_stream.h"
+#include "admin/common/json_tools.h"
+#include "admin/common/utf8.h"
+#include "tools/henge/cli/command.h"
+
+#include <henge/ring.h>
+
+#include <ctype.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { LINE_BYTES_MAX = 1 << 20, OUTPUT_BYTES = 1 << 16 };
+
+struct stream {
+    struct henge_ring *ring;
+    char **owners; /* by slot: how each member is printed */
+    size_t owners_count;
+    size_t count;  /* owners per key */
+    uint64_t line; /* the number of the current one */
+    bool has_warned_of_blanks;
+};
+
+/* --- The ring --- */
+
+static const json_t *member_named(const json_t *members, const char *name) {
+    size_t index;
+    json_t *member;
+    json_array_foreach(json_object_get(members, "members"), index, member) {
+        if (strcmp(json_text(member, "name", ""), name) == 0) {
+            return member;
+        }
+    }
+    return NULL; /* an installed ring may name a member that the daemon has never seen */
+}
+
+/* Returns NULL if out of memory. */
+static char *owner_text(const char *name, const json_t *member) {
+    if (!common_options.as_json) {
+        return utf8_printable(name);
+    }
+    json_t *owner = json_object();
+    json_put_text(owner, "name", name);
+    json_put_text(owner, "address", json_text(member, "address", ""));
+    json_put_text(owner, "zone", json_text(member, "zone", ""));
+    char *text = json_dumps(owner, JSON_COMPACT);
+    json_decref(owner);
+    return text;
+}
+
+/* The slots of a loaded ring have no gaps. */
+static int owners_describe(struct stream *stream, const json_t *members) {
+    const size_t count = henge_ring_members_count(stream->ring);
+    if (count == 0) {
+        return command_fail("no key has an owner, because the ring is empty; see 'henge members'");
+    }
+    stream->owners = calloc(count, sizeof(*stream->owners));
+    for (uint32_t slot = 0; stream->owners != NULL && slot < count; slot++) {
+        const char *name = henge_ring_name(stream->ring, slot);
+        const json_t *member = member_named(members, name);
+        if (json_object_get(json_object_get(member, "metadata"), "henge.hash") != NULL) {
+            return command_fail("the application hashes keys with its own function, so henge "
+                                "cannot find their owners; ask the application");
+        }
+        stream->owners[slot] = owner_text(name, member);
+        if (stream->owners[slot] == NULL) {
+            break;
+        }
+        stream->owners_count++;
+    }
+    return stream->owners_count == count ? COMMAND_OK : command_fail("out of memory");
+}
+
+static int ring_take(struct stream *stream, const json_t *reply) {
+    size_t size = 0;
+    uint8_t *bytes = json_bytes(reply, "saved", &size);
+    if (bytes == NULL) {
+        return command_fail("cannot fetch the ring: it exceeds the daemon's reply size limit");
+    }
+    const enum henge_status status = henge_ring_load(NULL, bytes, size, &stream->ring);
+    free(bytes);
+    if (status != HENGE_OK) {
+        return command_fail("cannot load the daemon's ring: %s", henge_status_text(status));
+    }
+    command_print_remarks(reply);
+    const char *current = json_text(reply, "ring_fingerprint", "");
+    if (json_flag(reply, "ring_pending") ||
+        strcmp(current, json_text(reply, "next_fingerprint", current)) != 0) {
+        (void)command_fail("the ring is changing, so some keys will get other owners than these; "
+                           "'henge lookup KEY' shows a key's pending owners");
+    }
+    return COMMAND_OK;
+}
+
+static int stream_open(struct stream *stream) {
+    json_t *request = command_request("ring");
+    json_put_bool(request, "saved", true);
+    json_t *reply = command_ask(request, COMMAND_ASK_MS);
+    int code = reply != NULL ? ring_take(stream, reply) : COMMAND_FAILURE;
+    json_decref(reply);
+    if (code == COMMAND_OK) {
+        reply = command_ask(command_request("members"), COMMAND_ASK_MS);
+        code = reply != NULL ? owners_describe(stream, reply) : COMMAND_FAILURE;
+        json_decref(reply);
+    }
+    return code;
+}
+
+static void stream_close(struct stream *stream) {
+    for (size_t slot = 0; slot < stream->owners_count; slot++) {
+        free(stream->owners[slot]);
+    }
+    free((void *)stream->owners);
+    henge_ring_destroy(stream->ring);
+}
+
+/* --- One key --- */
+
+/* Most keys are printed as they are, in both formats. */
+static bool is_plain(const char *key, size_t size) {
+    bool is_special = false;
+    for (size_t i = 0; i < size; i++) {
+        const unsigned char byte = (unsigned char)key[i];
+        is_special |= byte < ' ' || byte > '~' || byte == '"' || byte == '\\';
+    }
+    return !is_special;
+}
+
+/* Returns the key as it is printed, which in JSON includes the quotes, or NULL after an error. */
+static char *key_escape(const struct stream *stream, const char *key, size_t size) {
+    json_t *string = strlen(key) == size ? json_string(key) : NULL;
+    char *text = NULL;
+    if (string == NULL) {
+        (void)command_fail("line %" PRIu64 " is not UTF-8 text; convert the input, for example "
+                           "with iconv",
+                           stream->line);
+    } else if (strchr(key, '\r') != NULL) {
+        (void)command_fail("line %" PRIu64 " contains a carriage return; end each key with a "
+                           "line feed",
+                           stream->line);
+    } else {
+        text = common_options.as_json ? json_dumps(string, JSON_ENCODE_ANY) : utf8_printable(key);
+        if (text == NULL) {
+            (void)command_fail("out of memory");
+        }
+    }
+    json_decref(string);
+    return text;
+}
+
+static void route_print(const struct stream *stream, const char *key, const char *quote,
+                        const struct henge_route *route) {
+    const bool as_json = common_options.as_json;
+    if (as_json) {
+        printf("{\"key\":%s%s%s,\"hash\":\"%016" PRIx64 "\",\"owners\":", quote, key, quote,
+               route->hash);
+    } else {
+        fputs_unlocked(key, stdout);
+    }
+    for (uint32_t i = 0; i < route->owners_count; i++) {
+        const char json_separator = i == 0 ? '[' : ',';
+        putc_unlocked(as_json ? json_separator : '\t', stdout);
+        fputs_unlocked(stream->owners[route->owners[i].slot], stdout);
+    }
+    fputs_unlocked(as_json ? "]}\n" : "\n", stdout);
+}
+
+/* `line` excludes the line feed, and has a spare byte after it. */
+static int line_answer(struct stream *stream, char *line, size_t size) {
+    static const char byte_order_mark[] = {'\xef', '\xbb', '\xbf'};
+    if (++stream->line == 1 && size >= sizeof(byte_order_mark) &&
+        memcmp(line, byte_order_mark, sizeof(byte_order_mark)) == 0) {
+        line += sizeof(byte_order_mark);
+        size -= sizeof(byte_order_mark);
+    }
+    size -= size > 0 && line[size - 1] == '\r';
+    if (size == 0) {
+        return COMMAND_OK;
+    }
+    line[size] = '\0';
+    if ((isblank((unsigned char)line[0]) || isblank((unsigned char)line[size - 1])) &&
+        !stream->has_warned_of_blanks) {
+        stream->has_warned_of_blanks = true;
+        (void)command_fail("line %" PRIu64 " starts or ends with a blank, which counts as part of "
+                           "the key; trim the input if that is not intended",
+                           stream->line);
+    }
+    struct henge_route route;
+    const enum henge_status status =
+        henge_ring_owners(stream->ring, henge_ring_hash(line, size), stream->count, &route);
+    if (status != HENGE_OK) {
+        return command_fail("line %" PRIu64 ": %s", stream->line, henge_status_text(status));
+    }
+    if (is_plain(line, size)) {
+        route_print(stream, line, "\"", &route);
+        return COMMAND_OK;
+    }
+    char *escaped = key_escape(stream, line, size);
+    if (escaped == NULL) {
+        return COMMAND_FAILURE;
+    }
+    route_print(stream, escaped, "", &route);
+    free(escaped);
+    return COMMAND_OK;
+}
+
+/* --- The input --- */
+
+/* Flushes before each read, so that a caller can await an answer before sending the next key. */
+static int input_answer(struct stream *stream) {
+    static char buffer[LINE_BYTES_MAX];
+    size_t held = 0; /* of an incomplete line */
+    while (held < sizeof(buffer)) {
+        if (fflush(stdout) != 0 || ferror(stdout)) {
+            return command_fail_output();
+        }
+        const ssize_t got = read(STDIN_FILENO, buffer + held, sizeof(buffer) - held);
+        if (got < 0) {
+            return command_fail("cannot read the keys: %s", strerror(errno));
+        }
+        if (got == 0) {
+            return line_answer(stream, buffer, held);
+        }
+        char *line = buffer;
+        char *const end = buffer + held + got;
+        for (char *feed; (feed = memchr(line, '\n', (size_t)(end - line))) != NULL;
+             line = feed + 1) {
+            if (line_answer(stream, line, (size_t)(feed - line)) != COMMAND_OK) {
+                return COMMAND_FAILURE;
+            }
+        }
+        held = (size_t)(end - line);
+        memmove(buffer, line, held);
+    }
+    return command_fail("line %" PRIu64 " is 1 MiB or longer; give one key per line",
+                        stream->line + 1);
+}
+
+int lookup_stream(size_t count) {
+    static char output[OUTPUT_BYTES];
+    struct stream stream = {.count = count};
+    (void)setvbuf(stdout, output, _IOFBF, sizeof(output));
+    int code = stream_open(&stream);
+    if (code == COMMAND_OK) {
+        code = input_answer(&stream);
+    }
+    stream_close(&stream);
+    return code;
+}
