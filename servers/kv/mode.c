@@ -21,18 +21,18 @@
     "give the size of the cluster after the port, as in 'henge-kv 6379 3'. If the cluster has run " \
     "without that argument, it has one copy of each key, so give 1"
 
-enum { MARKER_BYTES = HENGE_PATH_BYTES + 32 };
+enum { PATH_BYTES = HENGE_PATH_BYTES + 32, MARKER_FIELDS_BEFORE_COPIES = 5 };
 
-static const char *marker_of(const char *data_dir, size_t copies, char path[MARKER_BYTES]) {
-    snprintf(path, MARKER_BYTES, "%s/copies-%zu", data_dir, copies);
+static const char *path_of(const char *data_dir, size_t copies, char path[PATH_BYTES]) {
+    snprintf(path, PATH_BYTES, "%s/copies-%zu", data_dir, copies);
     return path;
 }
 
 /* Returns 0 if none is saved. */
 static size_t saved_copies(const char *data_dir) {
-    char path[MARKER_BYTES];
+    char path[PATH_BYTES];
     size_t copies = COPIES_MAX;
-    while (copies > 0 && access(marker_of(data_dir, copies, path), F_OK) != 0) {
+    while (copies > 0 && access(path_of(data_dir, copies, path), F_OK) != 0) {
         copies--;
     }
     return copies;
@@ -117,9 +117,22 @@ static void describe_disagreement(const struct cluster *cluster, const char *pee
     } else {
         snprintf(reason, HENGE_REASON_BYTES,
                  "%s has %zu as its number of copies, but MEMBERS = %zu would make that %zu. Give "
-                 "all members the same MEMBERS",
+                 "all members the same MEMBERS, which is 1 if the others run without it",
                  peer, copies, cluster->members_wanted, cluster->copies);
     }
+}
+
+/* Returns 0 if the member is not in gossip mode. One of 0.7.0 shows its number only in the marker
+ * of its transfers, as the sixth field (core/node/stores/store_marker.h). */
+static size_t copies_of(const struct henge_member *member) {
+    const char *text = henge_member_metadata_get(member, COPIES_KEY);
+    if (text == NULL) {
+        text = henge_member_metadata_get(member, "henge.store.00");
+        for (int skipped = 0; text != NULL && skipped < MARKER_FIELDS_BEFORE_COPIES; skipped++) {
+            text = strchr(text + (skipped > 0), ' ');
+        }
+    }
+    return text != NULL ? strtoul(text, NULL, 16) : 0;
 }
 
 bool mode_check_peers(struct cluster *cluster, char *reason) {
@@ -134,9 +147,8 @@ bool mode_check_peers(struct cluster *cluster, char *reason) {
     for (size_t i = 0;
          agrees && henge_view_epoch(view) == 0 && henge_members_at(view, i, &member) == HENGE_OK;
          i++) {
-        const char *text = henge_member_metadata_get(&member, COPIES_KEY);
-        const size_t copies = text != NULL ? strtoul(text, NULL, 10) : cluster->copies;
-        if (member.status == HENGE_ALIVE && copies != cluster->copies) {
+        const size_t copies = copies_of(&member);
+        if (member.status == HENGE_ALIVE && copies != 0 && copies != cluster->copies) {
             describe_disagreement(cluster, member.name, copies, reason);
             agrees = false;
         }
@@ -146,8 +158,8 @@ bool mode_check_peers(struct cluster *cluster, char *reason) {
 }
 
 bool mode_save(const struct cluster *cluster, char *reason) {
-    char path[MARKER_BYTES];
-    const int fd = directory_open(marker_of(cluster->data_dir, cluster->copies, path));
+    char path[PATH_BYTES];
+    const int fd = directory_open(path_of(cluster->data_dir, cluster->copies, path));
     if (fd < 0) {
         snprintf(reason, HENGE_REASON_BYTES, "cannot create %.800s: %s; check the disk", path,
                  strerror(errno));
@@ -158,7 +170,7 @@ bool mode_save(const struct cluster *cluster, char *reason) {
 }
 
 bool mode_end_gossip(struct cluster *cluster) {
-    char path[MARKER_BYTES];
-    (void)rmdir(marker_of(cluster->data_dir, cluster->copies, path)); /* it may not have served */
+    char path[PATH_BYTES];
+    (void)rmdir(path_of(cluster->data_dir, cluster->copies, path)); /* it may not have served */
     return henge_node_set_metadata(cluster->node, COPIES_KEY, NULL) == HENGE_OK;
 }

@@ -24,6 +24,14 @@ SIZE = 4  # more than the copies, so that keys move when a released member leave
 VALUES = {f"stored{number}": str(number) for number in range(1000)}
 
 
+def refuses_other_copies(cluster, member):
+    """The released members have saved no number, but the new one can tell it from them."""
+    members, cluster.size = cluster.size, 1 if cluster.size > 1 else SIZE
+    done = member.run_to_exit(HENGE_DATA_DIR=member.directory)
+    assert done.returncode == 1 and "the same MEMBERS" in done.stderr, done
+    cluster.size = members
+
+
 def upgrade(directory, members, **settings):
     cluster = KvCluster(OLD, directory, SIZE, TOPOLOGY_STORE=None, TOPOLOGY_INIT_MEMBERS=None,
                         TOPOLOGY_STALL_MS=None, **settings)
@@ -36,6 +44,8 @@ def upgrade(directory, members, **settings):
             member.stop(signal.SIGINT)
             del load.ports[member]
             member.program = NEW
+            if member is cluster.members[0]:
+                refuses_other_copies(cluster, member)
             member.start(HENGE_DATA_DIR=member.directory)
             load.ports[member] = member.port
             cluster.settle()
