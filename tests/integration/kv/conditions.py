@@ -116,8 +116,10 @@ def credentials(program, directory):
         replace(passwords, "# none\n")
         await_conditions(member, credentials_not_applied="contains no password")
         replace(passwords, "second-secret\n[third-secret]\n")
+        await_conditions(member, credentials_not_applied="line 2: it looks like a heading")
+        replace(passwords, "second-secret\n'third-secret'\n")
         await_conditions(member)
-        until(lambda: "line 2 looks like a heading" not in member.log() and member.log())
+        until(lambda: "line 2 has quotes" not in member.log() and member.log())
         assert "-secret" not in member.log()
     finally:
         cluster.close()
