@@ -16,8 +16,7 @@
 #include <string.h>
 
 enum {
-    /* The retries take at most 635 ms. The connection then counts as refused, because older
-     * versions refuse a connection by closing it. */
+    /* The retries take at most 635 ms. The connection then counts as refused. */
     FAILURES_MAX = 8,
     RETRY_FIRST_MS = 5,
     LATE_HELLO_MS = 1000,

@@ -64,7 +64,6 @@ bool handshake_finish(struct henge_messenger *messenger, struct connection *conn
     const struct seal_key *key = seal_key_find(messenger_keyring(messenger), key_id);
     const bool is_plain = key_id == 0;
     connection->peer_key = key != NULL ? key->fingerprint : 0;
-    connection->features = hello->features;
     connection->inbox = hello->inbox;
     connection->messenger_id = hello->messenger_id;
     if (key == NULL || hello->service != service_of(messenger, connection) ||

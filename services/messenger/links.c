@@ -89,7 +89,7 @@ static void record_flow(struct henge_messenger *messenger, const struct henge_vi
                         struct connection *connection, enum flow flow) {
     const bool was_stalled = connection->monitor.flow == FLOW_STALLED;
     connection->monitor.flow = flow;
-    if (flow == FLOW_QUIET && connection->state == CONNECTION_OPEN) {
+    if (flow == FLOW_QUIET) {
         connection_ping(messenger, connection);
     } else if (flow == FLOW_UNANSWERED) {
         /* The server may only be backing off after packet loss. A trial then gets an answer. */
@@ -122,7 +122,7 @@ static void check_backlog(struct henge_messenger *messenger, struct connection *
     const uint64_t oldest = list_is_empty(&connection->requests)
                                 ? 0
                                 : LIST_ITEM(connection->requests.next, struct request, link)->id;
-    if (oldest != 0 && oldest <= monitor->id_at_check && connection->state == CONNECTION_OPEN) {
+    if (oldest != 0 && oldest <= monitor->id_at_check) {
         connection_ping(messenger, connection);
     }
     monitor->id_at_check = messenger->last_id;

@@ -16,8 +16,7 @@
  *     16  32   public key of this connection (io/crypto/seal_session.h)
  *     48  ...  name of the sender
  *
- * Older versions send zeros in bytes 4 to 7 and ignore them. A node that refuses the connection
- * answers with u16 0 instead of a hello. Older versions close it without an answer.
+ * A node that refuses the connection answers with u16 0 instead of a hello.
  *
  * A client that names an inbox reaches the same messenger again, which closes the client's previous
  * connection. Messages that are still unread there therefore cannot arrive after newer ones.
@@ -52,11 +51,12 @@ enum message_kind {
     MESSAGE_REPLY,
     MESSAGE_REJECT,
     MESSAGE_RETURN, /* not delivered; the payload starts with the owner's name (64 bytes) */
-    MESSAGE_PING,   /* client to server, and only if the server has FEATURE_PING */
+    MESSAGE_PING,   /* client to server */
     MESSAGE_PONG    /* the application has dequeued everything that preceded the ping */
 };
 
-/* A connection uses AES-256-GCM if both hellos have FEATURE_AES_GCM. */
+/* A connection uses AES-256-GCM if both hellos have FEATURE_AES_GCM. FEATURE_PING is always set,
+ * because 0.7.0 sends no pings without it. */
 enum { FEATURE_PING = 1, FEATURE_AES_GCM = 2, HELLO_ANY_INBOX = 255 };
 
 enum {

@@ -8,11 +8,8 @@
  * connections_max can refuse new clients. Each connection needs about 3 KiB plus its data in
  * flight, and each messenger pools up to 12 MiB of buffers.
  *
- * Requests fail with HENGE_GONE, not in doubt, if no connection is made within 5 s. A member whose
- * release has no messenger does not answer, so requests to it time out or are refused after 10 s.
- * With a peer whose release lacks pings, idle connections stay open and order is not preserved
- * across reconnects. One that predates HENGE_TO_PRIMARY accepts such a message if it is one of the
- * key's first eight owners. A custom transport must report broken streams itself. */
+ * Requests fail with HENGE_GONE, not in doubt, if no connection is made within 5 s. A custom
+ * transport must report broken streams itself. */
 #include "base/clock.h"
 #include "base/log.h"
 #include "services/messenger/messenger_internal.h"

@@ -93,7 +93,6 @@ struct connection {
     uint32_t slot; /* in view messenger.view_number, or HENGE_NO_SLOT if absent from it */
 
     /* From the peer's hello. */
-    uint8_t features;
     uint8_t inbox;
     uint16_t messenger_id;
 

@@ -39,7 +39,7 @@ void trial_begin(struct henge_messenger *messenger, const struct henge_view *vie
 }
 
 static bool trial_send(struct henge_messenger *messenger, struct connection *trial) {
-    bool is_queued = (trial->features & FEATURE_PING) != 0;
+    bool is_queued = true;
     for (uint32_t bytes = 0; bytes < TRIAL_BYTES && is_queued; bytes += MESSENGER_HEADER_BYTES) {
         is_queued = outbox_add_control(messenger, trial, MESSAGE_PING);
     }
@@ -92,7 +92,7 @@ static void probe(struct henge_messenger *messenger, const struct henge_view *vi
     if (stream_is_retransmitting(messenger->transport, connection->stream) &&
         connection->state != CONNECTION_CONNECTING) {
         trial_begin(messenger, view, slot);
-    } else if (connection->state == CONNECTION_OPEN) {
+    } else {
         connection_ping(messenger, connection);
     }
 }

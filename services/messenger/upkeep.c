@@ -34,14 +34,13 @@ void connection_ponged(struct henge_messenger *messenger, struct connection *con
 }
 
 void connection_ping(struct henge_messenger *messenger, struct connection *connection) {
-    if ((connection->features & FEATURE_PING) != 0 && connection->ping_block == 0 &&
+    if (connection->state == CONNECTION_OPEN && connection->ping_block == 0 &&
         outbox_add_control(messenger, connection, MESSAGE_PING)) {
         connection->ping_block = connection->blocks_made;
         outbox_write(messenger, connection); /* later messages go into another block */
     }
 }
 
-/* A server without FEATURE_PING cannot acknowledge anything, so its connection stays open. */
 static void close_idle(struct henge_messenger *messenger, struct connection *connection) {
     if (!connection_has_sent(connection)) {
         connection_close(messenger, connection, HENGE_GONE);

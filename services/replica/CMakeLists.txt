@@ -34,5 +34,4 @@ henge_room(replica
         state/fence.c
         storage/batch.c storage/commit.c storage/engine.c storage/garbage.c storage/walker.c
         tasks/pacer.c tasks/tasks.c
-        wire/legacy.c
     LINK simulation topology messenger runtime node io record ring base)

@@ -180,8 +180,6 @@ enum henge_status henge_replica_create(struct henge_node *node,
         const size_t first_bytes =
             CALLER_STRUCT_FIRST_BYTES(struct henge_replica_options, message_event);
         caller_struct_read(&options, sizeof(options), first_bytes, given);
-        options.size_bytes =
-            caller_struct_has_size(given, first_bytes) ? given->size_bytes : first_bytes;
     }
     if (options.topology != NULL) {
         caller_struct_read(&topology, sizeof(topology),
@@ -235,7 +233,7 @@ void henge_replica_destroy(struct henge_replica *replica) {
     if (replica->member.topology != NULL) {
         henge_topology_destroy(replica->member.topology);
     }
-    /* The pair stays, because its absence has a meaning too: see shard_offer_of. */
+    /* The pair stays, because it also says whether the engine allows expiry. */
     if (replica->is_advertised &&
         henge_node_set_metadata(replica->node, REPLICA_METADATA_KEY,
                                 replica->allows_expiry ? "0" REPLICA_ALLOWS_EXPIRY : "0") ==

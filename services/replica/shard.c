@@ -189,15 +189,6 @@ uint32_t henge_shard_of(uint64_t hash, uint32_t shards) {
 
 /* --- Messages --- */
 
-/* A primary without lists reports missed writes with a bit for each sixty-fourth of the hashes. */
-static void repair_missed(struct henge_shard *shard, uint64_t regions) {
-    enum { REGION_SHIFT = 58 };
-    if (regions != 0) {
-        scrub_repair_soon(shard, (uint64_t)__builtin_ctzll(regions) << REGION_SHIFT,
-                          UINT64_MAX - ((uint64_t)__builtin_clzll(regions) << REGION_SHIFT));
-    }
-}
-
 static void serve(struct henge_shard *shard, const struct henge_message_event *event,
                   struct request request) {
     const struct respondent respondent = {.id = event->id};
@@ -233,10 +224,6 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
     case REQUEST_HANDOVER:
         handover_receive(shard, &request, event->id);
         break;
-    case REQUEST_MISSED:
-        repair_missed(shard, request.token);
-        respond_with(shard, respondent, ANSWER_DONE);
-        break;
     case REQUEST_LEASE:
         lease_receive(shard, event->slot, &request, event->id);
         break;
@@ -270,26 +257,18 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
 
 static void receive(struct henge_shard *shard, const struct henge_message_event *event) {
     struct bytes_reader reader = bytes_reader_of(event->payload, event->payload_bytes);
-    struct byte_buffer translated = {0};
     struct request request = {.timeout_ms = event->timeout_ms};
     request.token = bytes_get_u64(&reader);
     request.kind = (enum request_kind)bytes_get_u32(&reader);
     request.flags = bytes_get_u32(&reader);
     request.body = reader.at;
     request.body_bytes = bytes_left(&reader);
-    request.shared =
-        request_is_known(request.kind) ? messenger_event_buffer(shard->messenger) : NULL;
-    if (shard->epoch != 0 &&
-        (request_is_known(request.kind) || legacy_decode(&shard->blocks, &request, &translated))) {
-        if (request.flags != 0 &&
-            legacy_has_padding(peer_at(shard, event->slot)->protocol, request.kind)) {
-            request.flags = 0;
-        }
+    if (shard->epoch != 0 && request_is_known(request.kind)) {
+        request.shared = messenger_event_buffer(shard->messenger);
         serve(shard, event, request);
     } else {
         respond_with(shard, (struct respondent){.id = event->id}, ANSWER_REJECTED);
     }
-    byte_buffer_free(&shard->blocks, &translated);
 }
 
 /* Returns whether there were any events. */

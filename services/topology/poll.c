@@ -48,7 +48,6 @@ enum henge_status report_publish(struct henge_topology *topology) {
     report->has_store = topology->steering.coordinator != NULL;
     report->has_no_data = topology->options.has_no_data;
     report->knows_steps = topology->env->config->topology_steps != 0;
-    report->evens_zones = true;
     report->may_propose = topology->steering.may_propose;
     report->store = topology->steering.health;
     report_limits(topology->env->config, report->limits);

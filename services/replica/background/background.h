@@ -47,12 +47,11 @@ struct copy;
 struct copy_options {
     uint32_t source; /* a slot */
     uint64_t first, last;
-    uint64_t epoch;        /* the epoch that the source must have adopted */
-    uint64_t missed_since; /* as in the FETCH */
-    bool is_catch_up;      /* the listed keys suffice, where catch_up_covers */
-    bool is_repair;        /* it fails if the rings change */
-    bool is_restore;       /* it also takes what is left of the source's damaged ranges */
-    bool is_scrub;         /* no copy is known to be missing, so it has the lowest priority */
+    uint64_t epoch;   /* the epoch that the source must have adopted */
+    bool is_catch_up; /* the listed keys suffice, where catch_up_covers */
+    bool is_repair;   /* it fails if the rings change */
+    bool is_restore;  /* it also takes what is left of the source's damaged ranges */
+    bool is_scrub;    /* no copy is known to be missing, so it has the lowest priority */
     _Atomic uint64_t *received_bytes; /* incremented, unless NULL */
     /* Unless NULL, it is called between pages, where the copy may be split. It gets an estimate of
      * the pages that remain, and the shortest time that the source has taken to answer. */

@@ -48,7 +48,6 @@ struct copy {
 
     /* The current page. */
     struct page page;
-    bool splits_groups;         /* this engine and the source's release can */
     struct byte_buffer until;   /* if it is not empty, the page ends before this key of its hash */
     struct byte_buffer local;   /* a listing */
     bool is_ordered;            /* that listing is a slice */
@@ -138,6 +137,10 @@ static uint32_t page_bytes(const struct henge_shard *shard) {
     return page_bytes_paced(shard, shard->page_bytes);
 }
 
+static bool splits_groups(const struct henge_shard *shard) {
+    return shard->storage.engine.scan_group != NULL;
+}
+
 /* A source that lags behind this shard's epoch may no longer be an owner, and have versions whose
  * tombstones are gone. */
 static void ask(struct henge_shard *shard, struct copy *copy, enum request_kind kind,
@@ -149,8 +152,7 @@ static void ask(struct henge_shard *shard, struct copy *copy, enum request_kind 
                                              (kind == REQUEST_COPY ? REQUEST_WANTS_FLOOR : 0),
                                     .body = body->bytes,
                                     .body_bytes = body->size,
-                                    .timeout_ms = copy->timeout_ms,
-                                    .missed_since = copy->options.missed_since};
+                                    .timeout_ms = copy->timeout_ms};
     if (is_built && peer_at(shard, copy->options.source)->shards == copy->source_shards) {
         copy->call = call_send(shard, link_at(shard, copy->options.source, copy->source_shard),
                                &request, ended, copy);
@@ -233,7 +235,7 @@ static bool has_lost_range(const struct henge_shard *shard, const struct copy *c
            shard->view->topology->record.rings_epoch != copy->rings_epoch;
 }
 
-/* An older release sends no floor, which counts as zero. */
+/* The floor follows the records. */
 static uint64_t floor_in(const struct answer *answer) {
     struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
     struct henge_record record;
@@ -333,7 +335,7 @@ static void compare(struct henge_shard *shard, struct copy *copy, bool is_probe)
 
 /* Ends the page where the source's listing has ended, if that is within a group. */
 static bool take_rest(struct henge_shard *shard, struct copy *copy, struct bytes_reader *answer) {
-    const struct key rest = copy->splits_groups ? wire_get_key(answer) : (struct key){0};
+    const struct key rest = splits_groups(shard) ? wire_get_key(answer) : (struct key){0};
     if (rest.size == 0 || MUTANT(COPY_SKIPS_REST)) {
         return !answer->failed;
     }
@@ -405,11 +407,11 @@ static void compare(struct henge_shard *shard, struct copy *copy, bool is_probe)
     copy->page.bytes_max = page_bytes(shard);
     const bool is_built =
         wire_put_page(&shard->blocks, &body, &copy->page) &&
-        (!copy->splits_groups || (wire_put_key(&shard->blocks, &body, key_in(&copy->cursor.key)) &&
-                                  wire_put_key(&shard->blocks, &body, key_in(&copy->until)))) &&
+        (!splits_groups(shard) || (wire_put_key(&shard->blocks, &body, key_in(&copy->cursor.key)) &&
+                                   wire_put_key(&shard->blocks, &body, key_in(&copy->until)))) &&
         put_segments(shard, copy, &body);
-    ask(shard, copy, copy->splits_groups ? REQUEST_COMPARE_SLICE : REQUEST_COMPARE, &body, is_built,
-        compared);
+    ask(shard, copy, splits_groups(shard) ? REQUEST_COMPARE_SLICE : REQUEST_COMPARE, &body,
+        is_built, compared);
 }
 
 static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
@@ -463,16 +465,11 @@ static void pull_listed(struct henge_shard *shard, struct copy *copy) {
 static void scan_page(struct henge_shard *shard, struct copy *copy) {
     const uint32_t shards = copy->source_shards, own_shards = shard->replica->options.shards;
     const uint32_t records = page_scaled(shard, PAGE_RECORDS);
-    copy->splits_groups = shard->storage.engine.scan_group != NULL &&
-                          peer_understands(shard, copy->options.source, REQUEST_COMPARE_SLICE);
-    if (!copy->splits_groups) { /* the source has been downgraded, if the cursor has a key */
-        cursor_set(&shard->blocks, &copy->cursor, copy->cursor.hash);
-    }
     /* A source with fewer shards has to examine more records for the same page. */
     struct scan scan = cursor_scan(&copy->cursor, copy->page.last,
                                    shards < own_shards ? records * shards / own_shards : records);
     scan.lane = copy->page.lane;
-    scan.splits_groups = copy->splits_groups;
+    scan.splits_groups = splits_groups(shard);
     copy->scan = storage_scan(shard, &scan, 0, scanned, copy);
     if (copy->scan == NULL) {
         end(shard, copy, false);

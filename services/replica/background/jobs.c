@@ -107,7 +107,7 @@ static bool has_enough_sources(struct henge_shard *shard, const struct job *job)
             !MUTANT(UNVERIFIED_SOURCE_COUNTS)) {
             votes.unverified |= 1U << i;
         }
-        if (owner_is_available(shard, event->sources[i], REQUEST_COMPARE)) {
+        if (owner_is_available(shard, event->sources[i])) {
             votes.available |= 1U << i;
         }
     }
@@ -128,7 +128,6 @@ static void fetch_continue(struct henge_shard *shard, struct task *task) {
                                          .first = job->first,
                                          .last = job->last,
                                          .epoch = event->epoch,
-                                         .missed_since = event->missed_since,
                                          .is_catch_up = event->missed_since != 0,
                                          .received_bytes = &job->order->received_bytes,
                                          .ended = copy_ended,

@@ -9,8 +9,7 @@
  * The key's primary therefore asks the owners to remove only a tombstone that is settled. An owner
  * first saves the others' receipts (receipts.h), and refuses while it is copying the key (serve.c).
  *
- * A list that overflows, as it does next to an older release or on a full disk, cannot show that a
- * tombstone is settled. The primary then rewrites it, unless it has committed it itself, and sends
+ * A list that overflows, as it does on a full disk, cannot show that a tombstone is settled. The primary then rewrites it, unless it has committed it itself, and sends
  * it to all owners first. It also does that while an owner is unverified, and may have lost it. */
 #include "services/replica/background/reclaim.h"
 #include "base/min_max.h"
@@ -182,15 +181,11 @@ static bool may_collect(struct henge_shard *shard, const struct henge_quorum *qu
  * backup are copied at different times, so the hold that it takes suspends this. */
 static bool may_collect_early(struct henge_shard *shard, const struct henge_quorum *quorum,
                               const struct henge_record *tombstone) {
-    bool may = shard->replica->collects_early &&
-               (!shard->view->topology->record.is_held || MUTANT(COLLECTS_DURING_HOLD)) &&
-               (aged_floor_is_above(&shard->garbage.reclaims.floor, tombstone->version) ||
-                MUTANT(COLLECTS_UNWITNESSED)) &&
-               are_all_verified(shard, quorum, tombstone->hash);
-    for (uint32_t i = 0; may && i < quorum->count; i++) {
-        may = peer_at(shard, quorum->slots[i])->has_receipts;
-    }
-    return may;
+    return shard->replica->collects_early &&
+           (!shard->view->topology->record.is_held || MUTANT(COLLECTS_DURING_HOLD)) &&
+           (aged_floor_is_above(&shard->garbage.reclaims.floor, tombstone->version) ||
+            MUTANT(COLLECTS_UNWITNESSED)) &&
+           are_all_verified(shard, quorum, tombstone->hash);
 }
 
 static bool is_from_another_clock(const struct henge_shard *shard,

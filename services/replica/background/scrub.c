@@ -337,7 +337,7 @@ static void retry_absentees(struct henge_shard *shard) {
         const uint32_t slot = scrub->absentees[i];
         if (!shard->continuity.has_skipped_owner || roster_at(shard->view, slot) == NULL) {
             scrub->absentees[i] = scrub->absentees[--scrub->absentees_count];
-        } else if (owner_is_available(shard, slot, REQUEST_READ)) {
+        } else if (owner_is_available(shard, slot)) {
             scrub->absentees_count = 0;
             continuity_note_lost_deletions(&shard->continuity);
             shard_wake_at(shard, 0);
@@ -365,9 +365,8 @@ static bool compare_next(struct henge_shard *shard) {
         if (!continuity_is_verified(&shard->continuity) && !may_compare_with(shard, slot)) {
             note_absentee(scrub, slot);
         }
-        /* Without digests, every pass would transfer all keys. */
-        if (!may_compare_with(shard, slot) || !peer_understands(shard, slot, REQUEST_COMPARE)) {
-            piece->has_skipped |= !may_compare_with(shard, slot);
+        if (!may_compare_with(shard, slot)) {
+            piece->has_skipped = true;
             COUNT(shard, repair_failures, 1);
         } else if ((scrub->copy = copy_create(shard, &options)) != NULL) {
             copy_run(shard, scrub->copy);

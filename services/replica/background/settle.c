@@ -7,8 +7,8 @@
  *     check     whether every owner durably has that version; if so, the key is settled
  *     rewrite   otherwise; the acknowledgments of the new version then settle the key
  *
- * A check needs all owners. While one is down or runs an older release, the entry is parked, after
- * a rewrite if an owner that is up has missed this shard's last write. */
+ * A check needs all owners. While one is down, the entry is parked, after a rewrite if
+ * an owner that is up has missed this shard's last write. */
 #include "base/min_max.h"
 #include "core/record/fault_report.h"
 #include "services/replica/background/background.h"
@@ -37,7 +37,7 @@ static uint32_t turns_max(const struct henge_shard *shard) {
 
 struct outlook {
     uint32_t up;           /* owners, according to the topology */
-    bool may_check;        /* all are up, and understand a CHECK */
+    bool may_check;        /* all are up, and have a replica */
     bool is_any_suspected; /* of those that are up; it is about to answer, or be marked down */
     bool is_any_failing;   /* requests to it will probably time out */
     bool is_any_full;      /* it would miss a rewrite too */
@@ -52,7 +52,7 @@ static struct outlook outlook_of(struct henge_shard *shard, const struct owners 
         outlook.up += is_up;
         outlook.may_check &= is_up;
         if (is_up && slot != shard->self) {
-            outlook.may_check &= peer_understands(shard, slot, REQUEST_CHECK);
+            outlook.may_check &= peer_at(shard, slot)->has_replica;
             outlook.is_any_suspected |= !henge_view_is_up(shard->view, slot);
             outlook.is_any_failing |= peer_at(shard, slot)->is_hung || link_is_failing(shard, slot);
             outlook.is_any_full |= (peer_at(shard, slot)->faults & FAULT_SPACE_SHORT) != 0;

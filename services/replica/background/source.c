@@ -22,7 +22,6 @@ struct serving {
     struct henge_record_version newest; /* of those values */
     uint64_t taken;             /* the bytes of requested keys that the answer covers; see is_cut */
     bool is_cut;                /* a value was left out, so `taken` ends before its key */
-    uint64_t missed_since;      /* older versions are left out */
     struct byte_buffer rest;    /* the rest of the request: segments or keys */
     struct bytes_reader unread; /* the segments, or the keys that remain */
     struct byte_buffer body;    /* the body of the answer */
@@ -108,8 +107,7 @@ static bool list_segment(struct henge_shard *shard, struct serving *serving,
             *covered = record.hash - 1;
             return true;
         }
-        if (version_epoch(record.version) >= serving->missed_since &&
-            !wire_put_record(&shard->blocks, &serving->body, &record)) {
+        if (!wire_put_record(&shard->blocks, &serving->body, &record)) {
             return false;
         }
         has_listed = true;
@@ -404,8 +402,7 @@ void source_receive(struct henge_shard *shard, uint32_t sender, const struct req
                          .is_restore = (request->flags & REQUEST_RESTORES) != 0,
                          .wants_values = request->kind == REQUEST_COPY,
                          .splits_groups = request->kind == REQUEST_COMPARE_SLICE,
-                         .wants_floor = (request->flags & REQUEST_WANTS_FLOOR) != 0,
-                         .missed_since = request->missed_since};
+                         .wants_floor = (request->flags & REQUEST_WANTS_FLOOR) != 0};
     const bool flushes =
         serving->is_restore && !serving->wants_values && !MUTANT(RESTORE_OVERTAKES_WRITE);
     task_init(&serving->task, flushes ? flush_and_run : run);
@@ -418,10 +415,6 @@ void source_receive(struct henge_shard *shard, uint32_t sender, const struct req
         return;
     }
     serving->class = pacer_classify(shard, page->first, serving->is_restore);
-    if (request->is_unpaced) {
-        task_schedule_as(shard, &serving->task, serving->class, 0);
-        return;
-    }
     if (serving->wants_values) { /* a shorter listing would not shorten the scan */
         page->bytes_max = page_bytes_paced(shard, page->bytes_max);
     }

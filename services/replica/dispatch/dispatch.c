@@ -48,10 +48,6 @@ static void begin_as_primary(struct henge_shard *shard, struct key_queue *queue)
 
 static bool is_misdirected(struct henge_shard *shard, const struct key_queue *queue,
                            const struct operation *operation, bool is_own) {
-    /* An older primary might execute the later put under a token that precedes this one's. */
-    if (operation->is_superseded) {
-        return queue->primary != HENGE_NO_SLOT && !forward_is_fenced(shard, queue->primary);
-    }
     /* Its sender is not reading its answers. Once the operation has run, it would be too late. */
     if (operation->needs_answer &&
         !answers_admit(shard, operation->charge.user / WORK_CLASSES, LARGE_BYTES)) {
@@ -61,8 +57,8 @@ static bool is_misdirected(struct henge_shard *shard, const struct key_queue *qu
                                        (operation->token != 0 && operation->token != queue->token));
 }
 
-/* Fails the operations that have expired, that their senders should redirect to another member, or
- * that the primary's release lacks. Returns whether any operation has completed. */
+/* Fails the operations that have expired, or that their senders should redirect to another member.
+ * Returns whether any operation has completed. */
 static bool fail_unwanted(struct henge_shard *shard, struct key_queue *queue, bool is_own) {
     const struct operation *last = queue->last; /* a callback may add more */
     bool has_completed = false;
@@ -72,8 +68,6 @@ static bool fail_unwanted(struct henge_shard *shard, struct key_queue *queue, bo
             operation_fail(shard, queue, operation, false, HENGE_TIMEOUT);
         } else if (is_misdirected(shard, queue, operation, is_own)) {
             operation_fail(shard, queue, operation, false, HENGE_GONE);
-        } else if (!is_own && !forward_is_supported(shard, queue->primary, operation)) {
-            operation_fail(shard, queue, operation, false, HENGE_UNSUPPORTED);
         }
         has_completed |= operation->is_completed;
         if (operation == last) {

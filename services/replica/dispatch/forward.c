@@ -3,7 +3,7 @@
  *
  * A batch is sent again only if it is known not to have been executed, or consists of reads. A
  * request with writes carries the key's token, and is executed under no other. It therefore cannot
- * take effect after a write of a later primary, if forward_is_fenced.
+ * take effect after a write of a later primary.
  *
  * A request's timeout is that of its most patient operation, so operations share it whatever their
  * timeouts. Its flags say how many milliseconds earlier the first write reaches its cutoff. A
@@ -11,14 +11,13 @@
  *
  * Both messages have one record per operation, whose version holds these fields:
  *
- *                version.high            version.low, from its lowest bit
- *     request    legacy_operation_code   u32 command, u32 kind + 1; all zeros up to 0.2.0
- *     answer     legacy_result_code      u8 flags, u8 status, u16 unused, u32 code
+ *                version.high          version.low, from its lowest bit
+ *     request    unused                u32 command, u32 kind + 1
+ *     answer     enum henge_outcome    u8 flags, u8 status, u16 unused, u32 code
  *
- * Releases up to 0.2.0 know an operation only by version.high. A batch with a kind that they lack
- * is therefore a FORWARD_EXTENDED, which they reject. An operation without an argument is sent as a
- * tombstone, and the records of an answer have no key. With KIND_HAS_TERMS, the values of an
- * operation and of its result end as operation_terms.h describes, and neither is a tombstone. */
+ * An operation without an argument is sent as a tombstone, and the records of an answer have no
+ * key. With KIND_HAS_TERMS, the values of an operation and of its result end as operation_terms.h
+ * describes, and neither is a tombstone. */
 #include "services/replica/dispatch/forward.h"
 #include "base/min_max.h"
 #include "services/replica/network/routes.h"
@@ -39,31 +38,39 @@ enum {
     KIND_SHIFT = 32
 };
 
-/* A release that lacks terms finds an unknown kind. */
 #define KIND_HAS_TERMS (UINT32_C(1) << 31)
-
-static bool is_extended(const struct operation *operation) {
-    return operation->terms != NULL || !legacy_has_operation(operation->kind);
-}
 
 /* --- The sender --- */
 
 /* Returns false if the record is not a result. */
 static bool result_of(struct henge_record *record, struct terms *terms,
                       struct henge_result *result_out) {
+    /* 0.7.0 also sends 3 and 4 for a full disk, and 5 to 7 for the lowest codes of an update. */
+    static const enum henge_outcome outcomes[] = {
+        HENGE_DONE,     HENGE_NOT_EXECUTED, HENGE_IN_DOUBT, HENGE_NOT_EXECUTED,
+        HENGE_IN_DOUBT, HENGE_DONE,         HENGE_DONE,     HENGE_DONE};
+    if (record->version.high >= sizeof(outcomes) / sizeof(outcomes[0])) {
+        return false;
+    }
     if ((record->version.low & FLAG_HAS_INFO) != 0 &&
         (terms == NULL || !info_take(record, &terms->info))) {
         return false;
     }
     record->is_deleted |= (record->version.low & FLAG_NO_VALUE) != 0;
     const uint8_t status = (uint8_t)(record->version.low >> STATUS_SHIFT);
-    *result_out = (struct henge_result){
-        .status = status < HENGE_STATUS_COUNT ? (enum henge_status)status : HENGE_OK,
-        .existed = (record->version.low & FLAG_EXISTED) != 0,
-        .code = (uint32_t)(record->version.low >> CODE_SHIFT),
-        .value = record->is_deleted ? NULL : record->value,
-        .value_bytes = record->value_bytes};
-    return legacy_result_decode(record->version.high, result_out);
+    const enum henge_outcome outcome = outcomes[record->version.high];
+    if (outcome != HENGE_DONE) {
+        /* A later release may know more causes. */
+        const bool is_known = status != HENGE_OK && status < HENGE_STATUS_COUNT;
+        *result_out = (struct henge_result){
+            .outcome = outcome, .status = is_known ? (enum henge_status)status : HENGE_TIMEOUT};
+        return true;
+    }
+    *result_out = (struct henge_result){.existed = (record->version.low & FLAG_EXISTED) != 0,
+                                        .code = (uint32_t)(record->version.low >> CODE_SHIFT),
+                                        .value = record->is_deleted ? NULL : record->value,
+                                        .value_bytes = record->value_bytes};
+    return true;
 }
 
 static void deliver(struct henge_shard *shard, struct key_queue *queue,
@@ -117,17 +124,6 @@ HOT_PATH static void forwarded(struct henge_shard *shard, void *owner,
     }
 }
 
-bool forward_is_supported(struct henge_shard *shard, uint32_t slot,
-                          const struct operation *operation) {
-    return !is_extended(operation) || peer_at(shard, slot)->shards == 0 ||
-           peer_understands(shard, slot,
-                            operation->kind == OP_PART ? REQUEST_SURVEY : REQUEST_FORWARD_EXTENDED);
-}
-
-bool forward_is_fenced(struct henge_shard *shard, uint32_t slot) {
-    return peer_understands(shard, slot, REQUEST_FORWARD_EXTENDED);
-}
-
 static bool is_plain_put(const struct operation *operation) {
     return operation->kind == HENGE_OP_PUT && operation->terms == NULL;
 }
@@ -136,8 +132,7 @@ static bool is_plain_put(const struct operation *operation) {
  * and then counts as immediately overwritten. So they are done too, without an answer. */
 bool forward_supersede(struct henge_shard *shard, struct key_queue *queue) {
     struct operation *first = queue->first, *last = queue->batch_last, *put = last->next;
-    if (put == NULL || !is_plain_put(put) || put->is_completed ||
-        !forward_is_fenced(shard, queue->primary)) {
+    if (put == NULL || !is_plain_put(put) || put->is_completed) {
         return false;
     }
     BATCH_FOR_EACH(operation, queue) {
@@ -172,8 +167,7 @@ static void put_operation(struct henge_shard *shard, struct byte_buffer *body,
         terms_write(&operation->terms->given, terms);
     }
     const struct henge_record record = {
-        .version = {legacy_operation_code(operation->kind, operation->command),
-                    kind << KIND_SHIFT | operation->command},
+        .version = {.low = kind << KIND_SHIFT | operation->command},
         .key = queue->key,
         .key_bytes = queue->key_bytes,
         .value = operation->argument,
@@ -186,11 +180,9 @@ struct batch_summary {
     uint32_t count;
     size_t bytes;
     uint64_t start_ns, end_ns; /* the first cutoff of a write, and the last deadline */
-    bool is_extended;
 };
 
-/* An older primary is sent only one time. It is the last cutoff, so that it answers in time. */
-static struct batch_summary choose_batch(struct key_queue *queue, bool has_two_times) {
+static struct batch_summary choose_batch(struct key_queue *queue) {
     struct batch_summary batch = {.start_ns = TIME_NEVER};
     for (struct operation *operation = queue->first;
          operation != NULL && batch.bytes < BATCH_BYTES && batch.count < BATCH_OPERATIONS;
@@ -199,9 +191,7 @@ static struct batch_summary choose_batch(struct key_queue *queue, bool has_two_t
         batch.count++;
         batch.bytes +=
             wire_record_bytes(queue->key_bytes, operation->argument_bytes + terms_bytes(operation));
-        batch.end_ns =
-            time_later(batch.end_ns, has_two_times ? operation->deadline_ns : operation->cutoff_ns);
-        batch.is_extended |= is_extended(operation);
+        batch.end_ns = time_later(batch.end_ns, operation->deadline_ns);
         if (!operation_is_read(operation)) {
             batch.start_ns = time_earlier(batch.start_ns, operation->cutoff_ns);
         }
@@ -223,11 +213,9 @@ static struct call *send_batch(struct henge_shard *shard, struct key_queue *queu
         put_operation(shard, &body, operation);
     }
     const struct request request = {
-        .kind = batch->is_extended ? REQUEST_FORWARD_EXTENDED : REQUEST_FORWARD,
+        .kind = REQUEST_FORWARD,
         .token = may_write ? queue->token : 0,
-        .flags = may_write && forward_is_fenced(shard, route.slot)
-                     ? (uint32_t)((batch->end_ns - batch->start_ns) / NS_PER_MS)
-                     : 0,
+        .flags = may_write ? (uint32_t)((batch->end_ns - batch->start_ns) / NS_PER_MS) : 0,
         .body = body.bytes,
         .body_bytes = body.size,
         .shared = byte_buffer_shared(&body),
@@ -240,8 +228,7 @@ static struct call *send_batch(struct henge_shard *shard, struct key_queue *queu
 }
 
 HOT_PATH void forward_begin(struct henge_shard *shard, struct key_queue *queue) {
-    const struct batch_summary batch =
-        choose_batch(queue, forward_is_fenced(shard, queue->primary));
+    const struct batch_summary batch = choose_batch(queue);
     const size_t bytes = max_of(operations_bytes(batch.count, batch.bytes), queue->wanted_bytes);
     const bool has_replica = peer_at(shard, queue->primary)->shards > 0;
     const struct route route = route_to(shard, queue->primary, queue->hash);
@@ -293,7 +280,7 @@ static void put_result(struct origin *origin, const struct henge_result *result,
     const size_t info_bytes = has_info ? INFO_BYTES : 0;
     uint8_t info[INFO_BYTES];
     struct henge_record record = {
-        .version = {legacy_result_code(result),
+        .version = {result->outcome,
                     (result->existed ? FLAG_EXISTED : 0u) | (is_same ? FLAG_SAME_VALUE : 0u) |
                         (uint64_t)status << STATUS_SHIFT | (uint64_t)result->code << CODE_SHIFT},
         .value = result->value,
@@ -372,18 +359,13 @@ static struct henge_operation operation_of(struct henge_record *record,
     uint32_t kind = (uint32_t)(record->version.low >> KIND_SHIFT);
     const bool has_terms = kind > KIND_HAS_TERMS && terms_take(record, terms_out);
     kind -= has_terms ? KIND_HAS_TERMS : 0;
-    struct henge_operation operation = {.key = record->key,
-                                        .key_bytes = record->key_bytes,
-                                        .value = record->value,
-                                        .value_bytes = record->value_bytes,
-                                        .done = has_terms ? collect_with_info : collect};
-    if (kind == 0) {
-        legacy_operation_decode(record->version.high, &operation);
-    } else {
-        operation.kind = (enum henge_operation_kind)(kind - 1);
-        operation.command = (uint32_t)record->version.low;
-    }
-    return operation;
+    return (struct henge_operation){.kind = (enum henge_operation_kind)(kind - 1),
+                                    .command = (uint32_t)record->version.low,
+                                    .key = record->key,
+                                    .key_bytes = record->key_bytes,
+                                    .value = record->value,
+                                    .value_bytes = record->value_bytes,
+                                    .done = has_terms ? collect_with_info : collect};
 }
 
 /* The first operation holds the charge for all of them. */

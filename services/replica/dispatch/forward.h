@@ -10,11 +10,6 @@ void forward_init(struct henge_shard *shard);
 void forward_begin(struct henge_shard *shard, struct key_queue *queue);
 /* Stops waiting for the answer. The batch is retried if it only reads, and fails otherwise. */
 void forward_abandon(struct henge_shard *shard, struct key_queue *queue);
-/* Returns false if the member runs a replica that cannot be sent this operation. */
-bool forward_is_supported(struct henge_shard *shard, uint32_t slot,
-                          const struct operation *operation);
-/* Returns whether the member executes a forwarded write only under the sender's token. */
-bool forward_is_fenced(struct henge_shard *shard, uint32_t slot);
 /* Stops waiting for a batch of puts if a later put overwrites them. Returns false otherwise. */
 bool forward_supersede(struct henge_shard *shard, struct key_queue *queue);
 void forward_receive(struct henge_shard *shard, const struct request *request,

@@ -80,7 +80,7 @@ static void poll_topology(struct henge_shard *shard) {
 
 enum henge_status member_advertise(struct henge_replica *replica, bool wants_expiry) {
     char text[32];
-    (void)snprintf(text, sizeof(text), "%u+%d+%s" REPLICA_HAS_RECEIPTS, replica->options.shards,
+    (void)snprintf(text, sizeof(text), "%u+%d+%s" REPLICA_IS_OPEN, replica->options.shards,
                    replica->options.messenger != NULL ? 0 : HENGE_SERVICE_SHARDS,
                    !replica->allows_expiry ? ""
                    : wants_expiry          ? REPLICA_WANTS_EXPIRY

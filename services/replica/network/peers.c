@@ -1,9 +1,8 @@
 /* peers.c - other shards, and the requests that are sent to them.
  *
- * A member advertises `henge.replica = SHARDS+SERVICE+` in its metadata, and its shard i serves
- * SERVICE + i. Release 0.2 writes `SHARDS SERVICE`, and lacks kinds 17 and up. A member appends e
- * if its engine allows expiry, and E to ask the coordinators to enable it. An r means that it
- * issues and honors receipts.
+ * A member advertises `henge.replica = SHARDS+SERVICE+r` in its metadata, and its shard i serves
+ * SERVICE + i. It puts e before the r if its engine allows expiry, or E to ask the coordinators to
+ * enable it.
  *
  * Small requests may overtake large ones on a connection. The exceptions are a FORGET, and the
  * other requests that every owner must answer: they arrive after all earlier WRITEs, which could
@@ -15,10 +14,29 @@
 #include "services/replica/network/peers.h"
 #include "base/hash.h"
 #include "core/record/fault_report.h"
+#include "services/topology/member/extensions.h"
+#include <stdlib.h>
 
 enum { HEADER_BYTES_MAX = WIRE_HEADER_BYTES + WIRE_ENVELOPE_BYTES };
 
 /* --- Members and links --- */
+
+/* Returns false if the member runs no replica, or gossip has yet to deliver its metadata. */
+static bool read_shards(const struct henge_member *member, struct peer *peer) {
+    const char *text = henge_member_metadata_get(member, REPLICA_METADATA_KEY);
+    if (text == NULL || strstr(text, REPLICA_IS_OPEN) == NULL) {
+        return false;
+    }
+    char *end;
+    const unsigned long shards = strtoul(text, &end, 10);
+    const unsigned long service = strtoul(end, NULL, 10);
+    if (member->status <= HENGE_SUSPECT && shards <= HENGE_SHARDS_MAX &&
+        service <= UINT16_MAX - HENGE_SHARDS_MAX) {
+        peer->shards = (uint16_t)shards;
+        peer->service = (uint16_t)service;
+    }
+    return true;
+}
 
 static struct peer peer_look_up(const struct henge_shard *shard, uint32_t slot) {
     struct peer peer = {.view_number = shard->view->number};
@@ -26,16 +44,10 @@ static struct peer peer_look_up(const struct henge_shard *shard, uint32_t slot) 
     if (henge_members_by_slot(shard->view, slot, &member) != HENGE_OK) {
         return peer;
     }
-    const struct shard_offer offer =
-        shard_offer_of(&member, shard->replica->options.messenger != NULL);
-    peer.protocol = offer.protocol;
-    peer.detects_collections = offer.detects_collections;
-    peer.has_receipts = offer.has_receipts;
+    peer.has_replica = read_shards(&member, &peer);
     if (member.status > HENGE_SUSPECT) {
         return peer;
     }
-    peer.shards = offer.shards;
-    peer.service = offer.service;
     const struct fault_report faults =
         fault_report_read(henge_member_metadata_get(&member, FAULT_REPORT_KEY));
     peer.faults = faults.flags;
@@ -182,23 +194,17 @@ static void call_free(struct henge_shard *shard, struct call *call) {
     blocks_release(&shard->blocks, call, sizeof(*call));
 }
 
-/* Writes what precedes request->body, and may rewrite the request for the target's protocol.
- * Returns the size, or 0 if that protocol has no such request. */
-static size_t put_header(struct henge_shard *shard, uint8_t bytes[HEADER_BYTES_MAX],
-                         struct request *request, const struct peer_link *target) {
+/* Writes what precedes request->body, and returns its size. */
+static size_t put_header(uint8_t bytes[HEADER_BYTES_MAX], const struct request *request,
+                         const struct peer_link *target) {
     const struct envelope *envelope = request->envelope;
-    const bool is_translated = !peer_understands(shard, target->slot, request->kind);
-    if (is_translated && !legacy_encode(request, bytes + WIRE_HEADER_BYTES)) {
-        return 0;
-    }
     struct bytes_writer writer = bytes_writer_of(bytes, HEADER_BYTES_MAX);
     bytes_put_u64(&writer, request->token);
     bytes_put_u32(&writer, envelope != NULL ? envelope->kind : request->kind);
     bytes_put_u32(&writer, request->flags);
     if (envelope == NULL) {
-        return WIRE_HEADER_BYTES + (is_translated ? LEGACY_PREFIX_BYTES : 0);
+        return WIRE_HEADER_BYTES;
     }
-    ASSERT(!is_translated); /* pages are not relayed */
     bytes_put_u32(&writer, request->kind);
     bytes_put_u32(&writer, target->index);
     bytes_put(&writer, envelope->name, sizeof(envelope->name));
@@ -214,12 +220,10 @@ struct call *call_send(struct henge_shard *shard, struct peer_link *target,
         return NULL;
     }
     const struct peer_link *hop = request->envelope != NULL ? request->envelope->next_hop : target;
-    struct request sent = *request;
     uint8_t header[HEADER_BYTES_MAX];
-    const size_t header_bytes = put_header(shard, header, &sent, target);
+    const size_t header_bytes = put_header(header, request, target);
     const struct peer *peer = peer_at(shard, hop->slot);
-    struct call *call =
-        header_bytes > 0 && hop->index < peer->shards ? call_create(shard, ended, owner) : NULL;
+    struct call *call = hop->index < peer->shards ? call_create(shard, ended, owner) : NULL;
     if (call == NULL) {
         return NULL;
     }
@@ -228,8 +232,8 @@ struct call *call_send(struct henge_shard *shard, struct peer_link *target,
                                           .target = HENGE_TO_MEMBER,
                                           .slot = hop->slot,
                                           .timeout_ms = request->timeout_ms,
-                                          .payload = sent.body,
-                                          .payload_bytes = sent.body_bytes,
+                                          .payload = request->body,
+                                          .payload_bytes = request->body_bytes,
                                           .context = (char *)call + 1};
     const struct message_parts parts = {header, header_bytes, request->shared};
     const enum henge_status status =
@@ -242,7 +246,7 @@ struct call *call_send(struct henge_shard *shard, struct peer_link *target,
     }
     call->target = target;
     call->next_hop = hop->slot;
-    call->bytes = (uint32_t)(header_bytes + sent.body_bytes);
+    call->bytes = (uint32_t)(header_bytes + request->body_bytes);
     call->sent_ns = shard->now_ns;
     call->timed_kind = lag_times_request(request) ? request->kind : 0;
     call->is_write = request->kind == REQUEST_WRITE;

@@ -4,7 +4,7 @@
 #define SERVICES_REPLICA_NETWORK_PEERS_H
 
 #include "services/replica/state/state.h"
-#include "services/replica/wire/legacy.h"
+#include "services/replica/wire/wire.h"
 
 /* A member, as of shard->view. */
 struct peer {
@@ -12,9 +12,8 @@ struct peer {
     uint32_t faults; /* enum fault_flag, from its own report */
     uint16_t shards; /* 0 if the member is gone, or runs no replica */
     uint16_t service;
-    enum shard_protocol protocol;
-    bool detects_collections, has_receipts; /* see shard_offer */
-    bool is_hung;                           /* according to its own report */
+    bool has_replica;   /* it advertises one, even if it is gone */
+    bool is_hung;       /* according to its own report */
     bool loses_replies; /* it reports that its large packets to this member are dropped */
     enum { SILENCE_UNKNOWN = 0, SILENCE_REPORTED, SILENCE_NOT_REPORTED } silence;
     struct peer_link *recent_link; /* spares most calls of link_for their search */
@@ -116,10 +115,6 @@ bool silence_is_reported(const struct henge_view *view, const char *name);
 /* Returns whether a member that is marked down will not answer. It may instead be stopping or have
  * been set aside, and then its answers are worth waiting for. */
 bool peer_is_silent(struct henge_shard *shard, uint32_t slot);
-static inline bool peer_understands(struct henge_shard *shard, uint32_t slot,
-                                    enum request_kind kind) {
-    return protocol_has_request(peer_at(shard, slot)->protocol, kind);
-}
 /* Returns NULL unless the link exists, whether or not the member has such a shard now. */
 struct peer_link *link_find(struct henge_shard *shard, uint32_t slot, uint32_t index);
 /* Returns NULL if the member has no such shard, or if out of memory. */
@@ -137,8 +132,7 @@ static inline struct peer_link *link_for(struct henge_shard *shard, uint32_t slo
 struct call *call_create(struct henge_shard *shard,
                          void (*ended)(struct henge_shard *, void *, const struct answer *),
                          void *owner);
-/* Sends a request, in an older form if necessary. Returns NULL if that fails, if the target's
- * protocol has no such request, or if `target` is NULL. */
+/* Returns NULL if the request cannot be sent, or if `target` is NULL. */
 struct call *call_send(struct henge_shard *shard, struct peer_link *target,
                        const struct request *request,
                        void (*ended)(struct henge_shard *, void *, const struct answer *),

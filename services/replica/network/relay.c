@@ -67,10 +67,6 @@ static bool may_answer(struct henge_shard *shard, uint32_t slot) {
     return peer->shards > 0 && !peer->is_hung && henge_view_is_up(shard->view, slot);
 }
 
-static bool may_understand(struct henge_shard *shard, uint32_t slot) {
-    return may_answer(shard, slot) && peer_understands(shard, slot, REQUEST_RELAY);
-}
-
 /* --- Envelopes --- */
 
 /* Returns false if the view does not list the member. */
@@ -120,7 +116,7 @@ static struct call *send_through(struct henge_shard *shard, uint32_t relay,
 }
 
 static bool has_relay(struct henge_shard *shard, const struct detour *detour) {
-    return shard->now_ns < detour->valid_ns && may_understand(shard, detour->relay) &&
+    return shard->now_ns < detour->valid_ns && may_answer(shard, detour->relay) &&
            !link_is_failing(shard, detour->relay);
 }
 
@@ -141,7 +137,7 @@ static bool test_relay(struct henge_shard *shard, struct peer_link *target, uint
     const struct request barrier = {.kind = REQUEST_BARRIER, .timeout_ms = TEST_MS};
     const struct topology_member *member = roster_at(shard->view, candidate);
     if (member == NULL || member->weight == 0 || candidate == shard->self ||
-        !may_understand(shard, candidate) || link_is_failing(shard, candidate)) {
+        !may_answer(shard, candidate) || link_is_failing(shard, candidate)) {
         return false;
     }
     struct relay_call *test =
@@ -257,7 +253,7 @@ static bool pass_on(struct henge_shard *shard, uint32_t sender, struct request r
     uint32_t index;
     const uint32_t slot = open_envelope(shard, &request, &index);
     struct envelope envelope = {.kind = REQUEST_RELAYED, .next_hop = link_at(shard, slot, index)};
-    if (envelope.next_hop == NULL || !may_understand(shard, slot) || link_is_failing(shard, slot) ||
+    if (envelope.next_hop == NULL || !may_answer(shard, slot) || link_is_failing(shard, slot) ||
         shard->is_stopping || request.timeout_ms <= HOP_MS || !address(shard, sender, &envelope)) {
         return false;
     }

@@ -17,8 +17,7 @@ struct route route_to(struct henge_shard *shard, uint32_t slot, uint64_t hash) {
                           .gateway = lane_index(hash, own_shards),
                           .entrance = index,
                           .user = link_id(slot, index)};
-    if (others > replica->direct_members_max && slot != shard->self && peer->shards > 0 &&
-        peer->protocol == PROTOCOL_HANDOFF) {
+    if (others > replica->direct_members_max && slot != shard->self && peer->shards > 0) {
         /* One connection, unless that would leave some shards without a share of the work. Slots
          * are dense and stable, so they spread the members evenly and keep their gateways. */
         const uint32_t width =

@@ -87,12 +87,11 @@ static void announce(struct henge_shard *shard, struct task *task) {
         const struct topology_member *peer = roster_at(shard->view, link->slot);
         if (link->slot == shard->self || peer == NULL || peer->status == TOPOLOGY_DOWN ||
             (link->served_ns == 0 && link->lists.answered_epoch == 0) ||
-            !peer_at(shard, link->slot)->has_receipts ||
+            !peer_at(shard, link->slot)->has_replica ||
             link->receipts.announced == edition_for(shard, peer)) {
             continue;
         }
-        if (owner_is_available(shard, link->slot, REQUEST_RECEIPT) &&
-            witness_has_heard(shard, link) &&
+        if (owner_is_available(shard, link->slot) && witness_has_heard(shard, link) &&
             call_send(shard, link, &request, answered, link) != NULL) {
             link->receipts.announced = edition_for(shard, peer);
         } else {

@@ -20,7 +20,7 @@ static bool is_catching_up(const struct henge_shard *shard) {
  * with it, as of this epoch. If `asks`, it requests the missing ones. */
 static bool has_lists(struct henge_shard *shard, uint32_t primary, bool asks) {
     const uint32_t shards = peer_at(shard, primary)->shards;
-    if (shards == 0 || primary == shard->self || !peer_understands(shard, primary, REQUEST_LIST)) {
+    if (shards == 0 || primary == shard->self) {
         return false;
     }
     bool has_all = true;

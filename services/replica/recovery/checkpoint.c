@@ -31,7 +31,6 @@ static void advertise(struct henge_shard *shard) {
             shard->peers.links[checkpoint->next_link++ % shard->peers.links_count];
         sent += link->slot != shard->self &&
                 (link->served_ns != 0 || link->lists.answered_epoch != 0) &&
-                peer_understands(shard, link->slot, REQUEST_SERIAL) &&
                 call_send(shard, link, &request, NULL, NULL) != NULL;
     }
     checkpoint->advertised = request.token;

@@ -7,7 +7,7 @@
  *
  *     request  the token is the epoch; u32 the sender's shard, u32 its number of shards, u32 that
  *              of the target, u32 whether it also wants the target's keys as a primary, u64 cursor,
- *              u64 the floor with which the sender has started (not in 0.3.0)
+ *              u64 the floor with which the sender has started
  *     answer   `next` is the next cursor, or 0 at the end; u64 flags, u64 the serial that the
  *              target remembers of the sender, and records without values */
 #include "base/min_max.h"
@@ -157,7 +157,7 @@ static void page_received(struct henge_shard *shard, void *owner, const struct a
     if (answer->status != ANSWER_DONE || reader.failed) {
         return;
     }
-    if (!witness_take_serial(shard, link, serial, (flags & PAGE_HAS_COLLECTED) != 0)) {
+    if (!witness_take_serial(shard, serial, (flags & PAGE_HAS_COLLECTED) != 0)) {
         return;
     }
     link->lists.is_verified &= !answer->is_unverified;
@@ -215,7 +215,7 @@ static enum list_grade visit_owner(struct henge_shard *shard, uint32_t slot, uin
 
 /* A member that is marked down may be stopping, or may have been set aside. Then it answers. */
 static bool may_ask(struct henge_shard *shard, uint32_t slot, bool is_ready) {
-    return slot != shard->self && peer_understands(shard, slot, REQUEST_LIST) &&
+    return slot != shard->self && peer_at(shard, slot)->has_replica &&
            (is_ready ? roster_is_up(shard->view, slot) : henge_view_is_up(shard->view, slot));
 }
 

@@ -37,7 +37,7 @@ void notice_send(struct henge_shard *shard, uint32_t slot, enum request_kind kin
                  const struct henge_record *record) {
     struct notices *notices = &shard->notices;
     struct peer_link *link = link_for(shard, slot, record->hash);
-    if (link == NULL || !peer_understands(shard, slot, kind)) {
+    if (link == NULL) {
         return;
     }
     struct byte_buffer *body = &link->lists.notices[kind == REQUEST_REPORT];

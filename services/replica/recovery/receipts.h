@@ -8,9 +8,8 @@
  * One receipt covers all tombstones of a period (ledger.h), which lasts 1/900 of tombstone_age_s
  * but at least a second. So a copy may be refused although it has the deletion, if it was made
  * within that time, plus the difference between the members' clocks, after the disk last stored the
- * tombstone or its process started. Releases up to 0.4 issue no receipts. Next to one, or on a disk
- * that only they have written, a noticed rollback is refused if any tombstone may have been
- * collected.
+ * tombstone or its process started. On a disk that was written without receipts (before 0.5.0), a
+ * noticed rollback is refused if any tombstone may have been collected.
  *
  * Only the shard's thread may call these functions. */
 #ifndef SERVICES_REPLICA_RECOVERY_RECEIPTS_H

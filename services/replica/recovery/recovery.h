@@ -65,9 +65,8 @@ void witness_receive(struct henge_shard *shard, uint32_t sender, const struct re
                      uint64_t id);
 /* Returns whether this member may have removed a tombstone that is not below the floor. */
 bool has_collected_since(const struct henge_shard *shard, uint64_t floor);
-/* Like serial_verify. Where there are no receipts, it goes by the peer's has_collected_since. */
-bool witness_take_serial(struct henge_shard *shard, const struct peer_link *link, uint64_t serial,
-                         bool has_collected);
+/* Like serial_verify. On a disk without receipts, it goes by the peer's has_collected_since. */
+bool witness_take_serial(struct henge_shard *shard, uint64_t serial, bool has_collected);
 bool witness_ask(struct henge_shard *shard, struct peer_link *link);
 /* Returns whether the shard may send its records to the peer, or count its votes. If not, it asks
  * the peer, and the answer unblocks the link. `link` may be NULL. */
@@ -91,11 +90,11 @@ struct owners all_owners(const struct henge_view *view, uint64_t hash);
 bool is_committed_here(const struct henge_shard *shard, const struct entry *entry,
                        struct henge_record_version version, uint64_t token);
 /* Returns whether the owner is worth waiting for. One that is catching up is. */
-bool owner_is_available(struct henge_shard *shard, uint32_t slot, enum request_kind kind);
-/* Returns the votes of the current owners that have been added to the quorum, for a request of this
- * kind. In the sets, bit i stands for slots[i]. */
+bool owner_is_available(struct henge_shard *shard, uint32_t slot);
+/* Returns the votes of the current owners that have been added to the quorum. In the sets,
+ * bit i stands for slots[i]. */
 struct votes votes_in(struct henge_shard *shard, const struct henge_quorum *quorum,
-                      uint32_t unverified, enum request_kind kind);
+                      uint32_t unverified);
 /* What is known about a key's current owners without asking them, in the same kind of sets. */
 struct standing {
     uint32_t holders;  /* they are not empty */

@@ -20,13 +20,11 @@ static void removal_free(struct henge_shard *shard, struct removal *removal) {
     blocks_release(&shard->blocks, removal, sizeof(*removal) + removal->forget.tombstone.key_bytes);
 }
 
-/* Only a member that is known to run an earlier release is exempt. */
 static struct owners issuers_of(struct henge_shard *shard, uint64_t hash) {
     const struct owners owners = all_owners(shard->view, hash);
     struct owners issuers = {.count = 0};
     for (uint32_t i = 0; i < owners.count; i++) {
-        const struct peer *peer = peer_at(shard, owners.slots[i]);
-        if (owners.slots[i] != shard->self && (peer->has_receipts || peer->shards == 0)) {
+        if (owners.slots[i] != shard->self) {
             issuers.slots[issuers.count++] = owners.slots[i];
         }
     }

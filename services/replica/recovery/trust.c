@@ -25,24 +25,24 @@ bool is_committed_here(const struct henge_shard *shard, const struct entry *entr
     return is_own && unsettled_is_committed(&shard->unsettled, entry, version);
 }
 
-bool owner_is_available(struct henge_shard *shard, uint32_t slot, enum request_kind kind) {
+bool owner_is_available(struct henge_shard *shard, uint32_t slot) {
     const struct topology_member *member = roster_at(shard->view, slot);
     const struct peer *peer = peer_at(shard, slot);
     return member != NULL && member->status != TOPOLOGY_DOWN && !member_is_empty(member) &&
            henge_view_is_up(shard->view, slot) && peer->shards > 0 && !peer->is_hung &&
-           peer_understands(shard, slot, kind) && !link_is_failing(shard, slot);
+           !link_is_failing(shard, slot);
 }
 
 /* Every committed write is on a majority of the current owners, also while the range is moving. */
 struct votes votes_in(struct henge_shard *shard, const struct henge_quorum *quorum,
-                      uint32_t unverified, enum request_kind kind) {
+                      uint32_t unverified) {
     const uint32_t voters = quorum->voters[HENGE_RING_CURRENT];
     struct votes votes = {.needed = quorum->needed[HENGE_RING_CURRENT],
                           .cast = quorum->added & voters,
                           .unverified = unverified};
     for (uint32_t i = 0; i < quorum->count && unverified != 0; i++) {
         if ((voters >> i & 1) != 0 && quorum->slots[i] != shard->self &&
-            owner_is_available(shard, quorum->slots[i], kind)) {
+            owner_is_available(shard, quorum->slots[i])) {
             votes.available |= 1U << i;
         }
     }
@@ -98,7 +98,7 @@ bool trust_has_lists(struct henge_shard *shard, struct henge_quorum quorum,
         unverified |= (uint32_t)(grade == LIST_UNVERIFIED) << i;
         lost |= (uint32_t)(grade == LIST_LOST) << i;
     }
-    struct votes votes = votes_in(shard, &quorum, unverified, REQUEST_LIST);
+    struct votes votes = votes_in(shard, &quorum, unverified);
     votes.available &= ~lost;
     return has_quorum && votes_suffice(votes);
 }

@@ -9,9 +9,7 @@
  *              index of its shard; the receipt that it holds
  *     answer   `next` is the serial that the target remembers; u8 whether it may have collected a
  *              tombstone since that floor, the receipt that it holds, and the receipt and the u64
- *              epoch that the sender has last announced
- *
- * Release 0.4 sends no receipts, and is asked only once. */
+ *              epoch that the sender has last announced */
 #include "services/replica/network/relay.h"
 #include "services/replica/recovery/receipts.h"
 
@@ -21,7 +19,7 @@ enum { WITNESS_MS = 5000 };
 #define REPEAT_NS (250 * NS_PER_MS)
 #define RETRY_NS (20 * NS_PER_MS)
 
-/* --- Without receipts --- */
+/* --- On a disk without receipts --- */
 
 /* An earlier process of this member may have collected one too, and a floor that has only an epoch
  * has no age. Early collections follow so soon that clocks which differ by seconds could put one
@@ -37,13 +35,9 @@ bool has_collected_since(const struct henge_shard *shard, uint64_t floor) {
     return has_collected;
 }
 
-bool witness_take_serial(struct henge_shard *shard, const struct peer_link *link, uint64_t serial,
-                         bool has_collected) {
-    const enum disk_origin origin = shard->receipt_file.origin;
-    const bool lacks_receipts =
-        origin == ORIGIN_UNRECORDED ||
-        (origin == ORIGIN_RECORDED && !peer_at(shard, link->slot)->has_receipts);
-    if (lacks_receipts && (has_collected || shard->checkpoint.predates_tombstones)) {
+bool witness_take_serial(struct henge_shard *shard, uint64_t serial, bool has_collected) {
+    if (shard->receipt_file.origin == ORIGIN_UNRECORDED &&
+        (has_collected || shard->checkpoint.predates_tombstones)) {
         continuity_note_collection(&shard->continuity);
     }
     return serial_verify(shard, serial);
@@ -90,7 +84,7 @@ static void answered(struct henge_shard *shard, void *owner, const struct answer
     const bool was_heard = link->receipts.is_heard;
     link->receipts.is_heard = receipt_honor(shard, receipt_get(&reader)) &&
                               (answer->next <= shard->floor.serial ||
-                               witness_take_serial(shard, link, answer->next, has_collected));
+                               witness_take_serial(shard, answer->next, has_collected));
     if (link->receipts.is_heard && !was_heard) {
         const struct receipt announced = receipt_get(&reader);
         announcement_check(shard, (struct announcement){announced, bytes_get_u64(&reader)});
@@ -116,17 +110,14 @@ static void send_request(struct henge_shard *shard, struct peer_link *link) {
 }
 
 SLOW_PATH bool witness_ask(struct henge_shard *shard, struct peer_link *link) {
-    const struct peer *peer = peer_at(shard, link->slot);
-    const bool has_receipts = peer->has_receipts;
     if (shard->receipt_file.origin == ORIGIN_NEW) {
         link->receipts.is_heard = true;
         return true;
     }
-    if (has_receipts ? shard->now_ns >= link->receipts.ask_ns
-                     : peer->detects_collections && link->receipts.ask_ns == 0) {
+    if (shard->now_ns >= link->receipts.ask_ns) {
         send_request(shard, link);
     }
-    return !has_receipts || MUTANT(UNHEARD_OWNER_USED);
+    return MUTANT(UNHEARD_OWNER_USED);
 }
 
 bool witnesses_hear(struct henge_shard *shard, uint64_t hash) {
@@ -134,7 +125,7 @@ bool witnesses_hear(struct henge_shard *shard, uint64_t hash) {
     bool has_all = true;
     for (uint32_t i = 0; i < owners.count; i++) {
         const uint32_t slot = owners.slots[i];
-        if (slot == shard->self || !owner_is_available(shard, slot, REQUEST_WITNESS)) {
+        if (slot == shard->self || !owner_is_available(shard, slot)) {
             continue;
         }
         const struct shard_span span = lane_span(shard_lane(shard), peer_at(shard, slot)->shards);

@@ -98,13 +98,8 @@ static void ask(struct henge_shard *shard, uint32_t slot) {
         .kind = REQUEST_BARRIER, .flags = REQUEST_WANTS_TIME, .timeout_ms = CLOCK_TRIP_MS_MAX};
     struct peer_link *witness = link_for(shard, slot, shard_lane(shard).first);
     /* A round lasts until the last witness has answered or timed out. */
-    if (witness == NULL || peer_at(shard, slot)->is_hung) {
-        return;
-    }
-    if (!peer_understands(shard, slot, request.kind)) {
-        clock_judge_note_answer(&shard->clocks.judge, slot, (struct clock_answer){0},
-                                shard->polled_ns);
-    } else if (relay_send(shard, witness, &request, answered, witness) != NULL) {
+    if (witness != NULL && !peer_at(shard, slot)->is_hung &&
+        relay_send(shard, witness, &request, answered, witness) != NULL) {
         shard->clocks.awaited++;
     }
 }

@@ -2,8 +2,8 @@
  * co-owners, and rules/clock_judge.h decides what their answers mean.
  *
  *     request  a BARRIER with REQUEST_WANTS_TIME
- *     answer   u64 the wall clock in milliseconds; earlier releases send no body
- *              u64 the time by the ruling, or 0 without one; earlier releases omit it
+ *     answer   u64 the wall clock in milliseconds
+ *              u64 the time by the ruling, or 0 without one
  *
  * A member whose engine does not allow expiry only answers. Only the shard's thread may call these
  * functions, during a poll. */

@@ -46,7 +46,7 @@ bool findings_conclude(struct henge_shard *shard, struct findings *findings,
     if (findings->unverified == 0) {
         return true;
     }
-    struct votes votes = votes_in(shard, quorum, findings->unverified, REQUEST_READ);
+    struct votes votes = votes_in(shard, quorum, findings->unverified);
     if (findings->is_background) {
         const struct standing standing = standing_of(shard, quorum, hash, shard->epoch);
         votes.available = standing.running;

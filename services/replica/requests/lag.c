@@ -14,8 +14,6 @@
  *     answer   u64 nanoseconds that the last group commit took, u64 load per second,
  *              u64 reads per minute if that commit has queued behind them, and otherwise 0
  *
- * Earlier releases answer it as a plain barrier, which still measures their link and CPU.
- *
  * The margin is a ninth of topology.stall_ms, or health.slow_ms if that is longer.
  * rules/lag_judge.h decides what the answers mean. Once a member is set aside, the probes continue
  * even without client traffic, and it tests its disk by saving its state again once a second.
@@ -79,7 +77,7 @@ static struct strain own_strain(const struct henge_shard *shard) {
 /* Returns false if the member has a fault that other rules deal with. */
 static bool is_measurable(struct henge_shard *shard, uint32_t slot) {
     return slot != shard->self && henge_view_is_up(shard->view, slot) &&
-           !peer_at(shard, slot)->is_hung && peer_understands(shard, slot, REQUEST_BARRIER) &&
+           !peer_at(shard, slot)->is_hung &&
            link_state_of(&evidence_of(shard)->links, slot) != LINK_FAILING;
 }
 

@@ -154,7 +154,7 @@ void unsettled_note_review(struct unsettled *list, struct entry *entry, uint64_t
                            uint64_t now_ns);
 /* Counts an attempt to settle the entry. Returns true if it is parked after too many. */
 bool unsettled_note_attempt(struct unsettled *list, struct entry *entry);
-/* The entry cannot be settled until an owner returns or is upgraded. */
+/* The entry cannot be settled until an owner returns. */
 void unsettled_park(struct unsettled *list, struct entry *entry);
 /* Appends the parked entries to LINE_DUE in O(1) time. They keep their due time of TIME_NEVER. */
 void unsettled_unpark(struct unsettled *list);

@@ -260,16 +260,6 @@ static void confirm(struct henge_shard *shard, struct part *part) {
     }
 }
 
-static bool has_owner_without_lists(struct henge_shard *shard, const struct henge_quorum *quorum) {
-    for (uint32_t i = 0; i < quorum->count; i++) {
-        if (peer_at(shard, quorum->slots[i])->shards != 0 &&
-            !peer_understands(shard, quorum->slots[i], REQUEST_LIST)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void surveyed(struct henge_shard *shard, void *owner, bool is_complete) {
     struct part *part = owner;
     if (is_complete && candidates_choose(shard, &part->candidates, &part->request, NULL)) {
@@ -290,9 +280,7 @@ static void survey(struct henge_shard *shard, struct part *part, bool has_own_vo
                                            .owner = part};
     queue->state = QUEUE_READING;
     part->survey = survey_begin(shard, &options);
-    if (part->survey == NULL && has_owner_without_lists(shard, &queue->quorum)) {
-        queue_fail_batch(shard, queue, HENGE_UNSUPPORTED);
-    } else if (part->survey == NULL) {
+    if (part->survey == NULL) {
         queue_retry(shard, queue);
     }
 }

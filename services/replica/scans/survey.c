@@ -72,7 +72,7 @@ static bool take_answer(struct henge_shard *shard, const struct survey_options *
 }
 
 static bool is_complete(struct henge_shard *shard, const struct survey *survey) {
-    struct votes votes = votes_in(shard, &survey->quorum, survey->unverified, REQUEST_SURVEY);
+    struct votes votes = votes_in(shard, &survey->quorum, survey->unverified);
     votes.available &= MUTANT(SURVEY_AWAITS_BROKEN_OWNER) ? UINT32_MAX : ~survey->broken;
     return survey->has_quorum && (votes_suffice(votes) || MUTANT(UNVERIFIED_SURVEY_COUNTS));
 }

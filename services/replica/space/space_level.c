@@ -174,10 +174,6 @@ void space_level_step(struct henge_shard *shard) {
 enum henge_status space_open(struct henge_replica *replica,
                              const struct henge_replica_options *options) {
     const struct service_env *env = replica->env;
-    /* An application that predates measure_space has no way to correct the measurement. */
-    if (options->size_bytes <= offsetof(struct henge_replica_options, measure_space)) {
-        return HENGE_OK;
-    }
     /* A simulation must not depend on the host's disk. */
     if (env->config->data_dir[0] == '\0' || env->clock->is_simulated) {
         return HENGE_OK;

@@ -6,7 +6,7 @@
  *
  *   memory/       blocks.c            the shard's memory pool
  *   rules/        *.c                 objects that decide, and never see the shard
- *   wire/         legacy.c            translates to and from older protocols
+ *   wire/         wire.h              the messages between shards
  *   records/      damage.c            the ranges in which records may have been lost
  *                 listing.c           bounds the results of scans
  *   state/        fence.c             pinned views, and admission

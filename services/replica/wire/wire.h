@@ -6,7 +6,7 @@
  *              tombstone), key, value, zeros up to a multiple of 8 bytes
  *     envelope u32 kind, u32 index of the target's shard, a name padded with zeros to 64 bytes
  *
- * Integers are little-endian. legacy.h translates to and from older protocols. */
+ * Integers are little-endian. */
 #ifndef SERVICES_REPLICA_WIRE_WIRE_H
 #define SERVICES_REPLICA_WIRE_WIRE_H
 
@@ -28,11 +28,10 @@ enum request_kind {
     REQUEST_COPY,        /* a page and keys; likewise */
     REQUEST_BARRIER,     /* `next` of the answer is the epoch in which the member admits requests */
     REQUEST_HANDOVER,    /* answered once no write from before the token's epoch is in flight */
-    REQUEST_MISSED,      /* from a primary without lists; see shard.c */
-    REQUEST_LEASE,       /* see lease.c */
+    REQUEST_LEASE = 14,  /* see lease.c */
     REQUEST_RELAY,       /* an envelope that names the target, and the body of another request */
     REQUEST_RELAYED,     /* the same, but it names the original sender */
-    REQUEST_FORWARD_EXTENDED, /* a FORWARD that releases up to 0.2.0 must not execute */
+    REQUEST_FORWARD_EXTENDED, /* the same as FORWARD; 0.7.0 sends both */
     REQUEST_CHECK,   /* fenced; a record without a value, which is compared with the durable one */
     REQUEST_SETTLED, /* records without values, whose versions are settled */
     REQUEST_REPORT,  /* the same, for entries that an owner still has in its list */
@@ -46,7 +45,8 @@ enum request_kind {
 
 static inline bool request_is_known(uint32_t kind) {
     return (kind >= REQUEST_READ && kind <= REQUEST_FORWARD) ||
-           (kind >= REQUEST_COMPARE && kind <= REQUEST_RECEIPT);
+           (kind >= REQUEST_COMPARE && kind <= REQUEST_HANDOVER) ||
+           (kind >= REQUEST_LEASE && kind <= REQUEST_RECEIPT);
 }
 
 enum request_flag {
@@ -56,7 +56,7 @@ enum request_flag {
     REQUEST_WANTS_TIME = 1 << 3   /* BARRIER: see clocks.h */
 };
 
-/* The flags of a FORGET give the sender's epoch, relative to the token. Release 0.4 sends 0. */
+/* The flags of a FORGET give the sender's epoch, relative to the token, or 0 if it does not fit. */
 static inline uint32_t forget_flags(uint64_t token, uint64_t epoch) {
     return epoch - token < UINT32_MAX ? (uint32_t)(epoch - token) + 1 : 0;
 }
@@ -76,9 +76,6 @@ struct request {
     uint32_t flags;              /* enum request_flag, or see forward.c */
     uint32_t timeout_ms;
     const struct envelope *envelope; /* NULL: it goes straight to its target */
-    /* Hints about a COMPARE or COPY, which the current protocol does not transmit. */
-    uint64_t missed_since; /* the answer may leave out the versions of earlier epochs */
-    bool is_unpaced;       /* it must not wait for the bandwidth budget */
 };
 
 enum answer_status {
@@ -91,7 +88,6 @@ enum answer_status {
     ANSWER_NONE = 255  /* the request has failed; only a relay sends this, if it is in doubt */
 };
 
-/* Releases up to 0.3.0 set none, and ignore them. Those up to 0.5.0 know only the first. */
 enum answer_flag { ANSWER_IS_UNVERIFIED = 1 << 0, ANSWER_MAY_BE_OUTDATED = 1 << 1 };
 
 struct answer {

@@ -109,11 +109,12 @@ enum henge_status henge_topology_configure(const struct henge_config *config,
                                            struct henge_topology_store *store_out, char *reason_out,
                                            size_t reason_bytes) {
     if (config == NULL || options == NULL || store_out == NULL ||
-        config->size_bytes < offsetof(struct henge_config, topology_reserved) ||
-        options->size_bytes < offsetof(struct henge_topology_options, fetches_max)) {
+        config->size_bytes <= offsetof(struct henge_config, topology_placement) ||
+        options->size_bytes <= offsetof(struct henge_topology_options, placement)) {
         return store_explain(
             HENGE_INVALID, reason_out, reason_bytes,
-            "config, options and store_out must not be NULL, and size_bytes must be set");
+            "config, options and store_out must not be NULL, and size_bytes must "
+            "be set; recompile the application if its headers are older than 0.3.0");
     }
     const enum henge_status status =
         open_configured(config, false, store_out, reason_out, reason_bytes);
@@ -121,10 +122,7 @@ enum henge_status henge_topology_configure(const struct henge_config *config,
         options->store = store_out->begin != NULL ? store_out : NULL;
         options->init_members = config->topology_init_members;
         options->replicas = config->topology_replicas;
-        if (config->size_bytes > offsetof(struct henge_config, topology_placement) &&
-            options->size_bytes > offsetof(struct henge_topology_options, placement)) {
-            options->placement = config->topology_placement;
-        }
+        options->placement = config->topology_placement;
         /* "Never" is 0 in the setting, but 0 in the option selects the default. */
         options->out_after_ms =
             config->topology_out_after_s == 0 ? UINT32_MAX : config->topology_out_after_s * 1000;

@@ -4,7 +4,7 @@
 
 enum expiry_stance {
     EXPIRY_UNCONCERNED = 0, /* it runs neither a topology nor a replica */
-    EXPIRY_UNSUPPORTED,     /* by its release, or by its storage engine */
+    EXPIRY_UNSUPPORTED,     /* by its storage engine */
     EXPIRY_SUPPORTED,
     EXPIRY_WANTED
 };

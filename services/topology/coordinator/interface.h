@@ -36,12 +36,8 @@ struct coordinator_peer {
     bool is_reduced;    /* its health has lowered `weight` or `vnodes` */
     bool has_transfers; /* in gossip mode only; `digest` is then that of their marker */
     uint32_t digest;
-    bool has_replica;    /* it runs henge/replica.h */
-    bool has_feature;    /* HENGE_FEATURE_TOPOLOGY */
-    bool has_partitions; /* HENGE_FEATURE_PARTITIONS */
+    bool has_replica; /* it runs henge/replica.h */
     enum expiry_stance expiry;
-    /* Its coordinator counts faults across the cluster, and it reports no existing records. */
-    bool is_before_0_3;
 };
 
 /* Gossip does not carry whether a suspect's port is closed. So whenever the peers change, a member
@@ -50,18 +46,11 @@ static inline bool peer_needs_probe(enum henge_member_status status, bool is_con
     return status == HENGE_SUSPECT && !is_confirmed;
 }
 
-/* Returns true if the peer's release or storage engine cannot follow the record, which may be NULL.
- * The peer may still hold an earlier record. */
-static inline bool peer_is_too_old(const struct coordinator_peer *peer,
-                                   const struct topology_record *record) {
-    return record != NULL && ((record->is_partitioned && !peer->has_partitions) ||
-                              (record->has_expiry && peer->expiry == EXPIRY_UNSUPPORTED));
-}
-
-/* Names what such a peer lacks. */
-static inline const char *peer_lacks(const struct coordinator_peer *peer,
+/* Returns true if the peer's storage engine cannot follow the record, which may be NULL. The peer may
+ * still hold an earlier record. */
+static inline bool peer_lacks_expiry(const struct coordinator_peer *peer,
                                      const struct topology_record *record) {
-    return record->is_partitioned && !peer->has_partitions ? "partitions" : "expiry";
+    return record != NULL && record->has_expiry && peer->expiry == EXPIRY_UNSUPPORTED;
 }
 
 /* The cluster as this node sees it. Pointers need only be valid during the call. */

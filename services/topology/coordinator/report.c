@@ -7,8 +7,8 @@
  *     0       it has a topology store
  *     1       it may propose
  *     2       its gossip-mode transfers are moving data, or its replica is scanning its storage
- *     3       it reads henge.faults
- *     4       it spreads partitions evenly over the zones
+ *     3       the same as bit 0; without it, 0.7.0 ignores henge.faults
+ *     4       always set; without it, 0.7.0 refuses to rebalance
  *     5..7    the limit that keeps the record from growing
  *     8       it stores no data
  *     9       its disk is new to the topology, but may have old records
@@ -70,12 +70,11 @@ static uint64_t part_read(char mark, const char *text) {
 void topology_report_write(const struct topology_report *report,
                            char text_out[TOPOLOGY_REPORT_BYTES]) {
     const unsigned flags =
-        (report->has_store ? FLAG_HAS_STORE : 0u) | (report->may_propose ? FLAG_MAY_PROPOSE : 0u) |
-        (report->has_store && !report->ignores_faults ? FLAG_READS_FAULTS : 0u) |
-        (report->is_moving ? FLAG_IS_MOVING : 0u) | (unsigned)report->exceeded << EXCEEDED_SHIFT |
+        (report->has_store ? FLAG_HAS_STORE | FLAG_READS_FAULTS : 0u) |
+        (report->may_propose ? FLAG_MAY_PROPOSE : 0u) | (report->is_moving ? FLAG_IS_MOVING : 0u) |
+        (unsigned)report->exceeded << EXCEEDED_SHIFT |
         (report->has_no_data ? FLAG_HAS_NO_DATA : 0u) |
-        (report->has_old_records ? FLAG_HAS_OLD_RECORDS : 0u) |
-        (report->evens_zones ? FLAG_EVENS_ZONES : 0u) |
+        (report->has_old_records ? FLAG_HAS_OLD_RECORDS : 0u) | FLAG_EVENS_ZONES |
         (report->lacks_space ? FLAG_LACKS_SPACE : 0u) |
         (report->knows_steps ? FLAG_KNOWS_STEPS : 0u) | (report->is_blank ? FLAG_IS_BLANK : 0u) |
         (unsigned)report->replicas << REPLICAS_SHIFT;
@@ -148,10 +147,8 @@ bool topology_report_read(const char *text, struct topology_report *report_out) 
     report.has_old_records = (flags & FLAG_HAS_OLD_RECORDS) != 0;
     report.lacks_space = (flags & FLAG_LACKS_SPACE) != 0;
     report.knows_steps = (flags & FLAG_KNOWS_STEPS) != 0;
-    report.evens_zones = (flags & FLAG_EVENS_ZONES) != 0;
     report.is_blank = (flags & FLAG_IS_BLANK) != 0;
     report.has_store = (flags & FLAG_HAS_STORE) != 0;
-    report.ignores_faults = report.has_store && (flags & FLAG_READS_FAULTS) == 0;
     report.may_propose = (flags & FLAG_MAY_PROPOSE) != 0;
     /* A later release may know more reasons why a store is unusable. */
     report.store = store <= HENGE_STORE_MISCONFIGURED ? (enum henge_store_health)store

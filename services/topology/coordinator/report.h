@@ -54,9 +54,7 @@ struct topology_report {
     bool has_store;
     bool has_no_data;              /* as in its options */
     bool has_old_records;          /* its disk is new to the topology, but may not be blank */
-    bool ignores_faults;           /* its coordinator predates core/record/fault_report.h */
-    bool knows_steps;              /* its release has changes that run in steps */
-    bool evens_zones;              /* its release spreads partitions evenly over the zones */
+    bool knows_steps;              /* its topology.steps */
     bool may_propose;              /* from struct coordinator_output */
     enum henge_store_health store; /* likewise */
     enum topology_limit exceeded;  /* likewise */

@@ -220,8 +220,8 @@ static void members_outdated_describe(const struct henge_topology *topology,
                                       struct henge_condition_state *out) {
     CONDITION_CAUSE(
         out,
-        "the topology has %s, which the release on these members cannot follow, so they serve no keys: %s",
-        topology->record->has_expiry ? "expiry" : "partitions", topology->health.outdated.text);
+        "the topology has expiry, which the storage engine on these members lacks, so they serve no keys: %s",
+        topology->health.outdated.text);
     CONDITION_REMEDY(out, "upgrade those members, or stop them");
 }
 
@@ -271,10 +271,8 @@ static void ring_unbalanced_describe(const struct henge_topology *topology,
         CONDITION_REMEDY(out, "a rebalance starts once every owner is up and has the space%s",
                          record->is_held ? ", and you have run 'henge topology release'" : "");
     } else {
-        CONDITION_REMEDY(
-            out,
-            "once every member is upgraded, run 'henge topology %s'; --dry-run shows how much data moves",
-            record->is_partitioned ? "rebalance" : "partition");
+        CONDITION_REMEDY(out, "run 'henge topology %s'; --dry-run shows how much data moves",
+                         record->is_partitioned ? "rebalance" : "partition");
     }
 }
 

@@ -14,17 +14,11 @@ enum { IMBALANCE_PERMILLE_MAX = 1100 };
 static void outdated_sample(struct henge_topology *topology) {
     struct name_list *outdated = &topology->health.outdated;
     struct henge_member member;
-    struct henge_version version;
     *outdated = (struct name_list){0};
-    const struct topology_record *record = topology->record;
-    for (size_t i = 0; (record->is_partitioned || record->has_expiry) &&
-                       henge_members_at(topology->view, i, &member) == HENGE_OK;
+    for (size_t i = 0;
+         topology->record->has_expiry && henge_members_at(topology->view, i, &member) == HENGE_OK;
          i++) {
-        const bool has_partitions = henge_member_version(&member, &version) == HENGE_OK &&
-                                    (version.features & HENGE_FEATURE_PARTITIONS) != 0;
-        if (member.status <= HENGE_SUSPECT &&
-            ((record->is_partitioned && !has_partitions) ||
-             (record->has_expiry && member_expiry_stance(&member) == EXPIRY_UNSUPPORTED))) {
+        if (member.status <= HENGE_SUSPECT && member_expiry_stance(&member) == EXPIRY_UNSUPPORTED) {
             name_list_add(outdated, member.name);
         }
     }

@@ -88,7 +88,7 @@ static const char *members_report(const struct stop_set *set, const struct henge
                                                    .is_stopping = member->is_stopping};
         report->stopping += member->is_stopping;
         if (member->has_gray_failure && !member->is_stopping &&
-            (member->is_affected || !set->is_local || set->has_older_coordinator)) {
+            (member->is_affected || !set->is_local)) {
             failing = member->name;
         }
         if (query->on_member != NULL && (member->is_stopping || member->problem != NULL)) {

@@ -118,20 +118,6 @@ static void roster_survey(struct stop_set *set, const struct henge_topology *top
     }
 }
 
-static bool has_older_coordinator(const struct henge_topology *topology,
-                                  const struct stop_set *set) {
-    const struct coordinator_cluster cluster = steering_cluster(topology);
-    struct henge_member member;
-    struct coordinator_peer peer;
-    for (size_t i = 0; henge_members_at(set->view, i, &member) == HENGE_OK; i++) {
-        cluster.peer_at(cluster.context, i, &peer);
-        if (set->members[member.slot].is_coordinator && peer.is_before_0_3) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool stop_set_survey(struct stop_set *set, struct henge_topology *topology,
                      const struct roll_call_result *roll_call) {
     const uint32_t count = topology->record->members_count;
@@ -153,7 +139,6 @@ bool stop_set_survey(struct stop_set *set, struct henge_topology *topology,
     roster_survey(set, topology, &blamed, &lags);
     copy_lags_release(&lags);
     map_deinit(&blamed);
-    set->has_older_coordinator = has_older_coordinator(topology, set);
     return has_memory;
 }
 

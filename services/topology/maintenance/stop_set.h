@@ -27,8 +27,6 @@ struct stop_set {
     struct stop_member *members; /* by slot */
     uint32_t slots;
     bool is_local; /* as in the query */
-    /* It judges faults across the cluster, so any stop can end the setting aside of a member. */
-    bool has_older_coordinator;
     /* By roster index: enum owner_state now, and once the chosen members have stopped. */
     uint8_t *before, *after;
 };

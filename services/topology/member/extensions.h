@@ -7,11 +7,11 @@
 #include "henge/topology.h"
 #include "services/topology/coordinator/expiry_stance.h"
 
-/* The value is "SHARDS+SERVICE": the number of shards, and the messenger service of the first
- * one. Older releases write a space, and read either. They ignore the letters that follow. */
+/* services/replica/network/peers.c describes the value. */
 #define REPLICA_METADATA_KEY "henge.replica"
 #define REPLICA_ALLOWS_EXPIRY "e"
 #define REPLICA_WANTS_EXPIRY "E"
+#define REPLICA_IS_OPEN "r"
 
 /* Any thread. */
 enum expiry_stance member_expiry_stance(const struct henge_member *member);

@@ -20,28 +20,19 @@ enum { STEPS_MAX = 8 }; /* per poll */
 
 enum expiry_stance member_expiry_stance(const struct henge_member *member) {
     const char *replica = henge_member_metadata_get(member, REPLICA_METADATA_KEY);
-    struct henge_version version;
     if (replica != NULL) {
         return strstr(replica, REPLICA_WANTS_EXPIRY) != NULL    ? EXPIRY_WANTED
                : strstr(replica, REPLICA_ALLOWS_EXPIRY) != NULL ? EXPIRY_SUPPORTED
                                                                 : EXPIRY_UNSUPPORTED;
     }
-    if (henge_member_metadata_get(member, TOPOLOGY_REPORT_KEY) == NULL) {
-        return EXPIRY_UNCONCERNED;
-    }
-    return henge_member_version(member, &version) == HENGE_OK &&
-                   (version.features & HENGE_FEATURE_EXPIRY) != 0
-               ? EXPIRY_SUPPORTED
-               : EXPIRY_UNSUPPORTED;
+    return henge_member_metadata_get(member, TOPOLOGY_REPORT_KEY) != NULL ? EXPIRY_SUPPORTED
+                                                                          : EXPIRY_UNCONCERNED;
 }
 
 static void peer_at(const void *context, size_t index, struct coordinator_peer *peer_out) {
     struct henge_member member;
-    struct henge_version version;
     const enum henge_status status = henge_members_at(context, index, &member);
     ASSERT(status == HENGE_OK);
-    const bool has_version = henge_member_version(&member, &version) == HENGE_OK;
-    const uint32_t features = has_version ? version.features : 0;
     *peer_out = (struct coordinator_peer){
         .name = member.name,
         .zone = member.zone,
@@ -61,10 +52,7 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
         .is_failing = henge_member_health(&member) == HENGE_FAILING,
         .has_replica = henge_member_metadata_get(&member, REPLICA_METADATA_KEY) != NULL,
         .is_reduced = henge_member_is_reduced(&member),
-        .has_feature = (features & HENGE_FEATURE_TOPOLOGY) != 0,
-        .has_partitions = (features & HENGE_FEATURE_PARTITIONS) != 0,
-        .expiry = member_expiry_stance(&member),
-        .is_before_0_3 = !has_version || (version.major == 0 && version.minor < 3)};
+        .expiry = member_expiry_stance(&member)};
     peer_out->has_transfers =
         henge_view_epoch(context) == 0 && placement_marker_digest(&member, &peer_out->digest);
 }

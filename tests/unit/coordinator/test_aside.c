@@ -20,7 +20,7 @@ static struct {
         char report[TOPOLOGY_REPORT_BYTES];
         char faults[FAULT_REPORT_BYTES];
         const char *zone;
-        bool is_dead, is_older, is_failing, is_draining, has_replica;
+        bool is_dead, is_failing, is_draining, has_replica;
     } members[MEMBERS];
 } cluster;
 
@@ -32,7 +32,6 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
                                           .zone = member->zone,
                                           .has_replica = member->has_replica,
                                           .weight = 1,
-                                          .is_before_0_3 = member->is_older,
                                           .status = member->is_dead ? HENGE_DEAD : HENGE_ALIVE,
                                           .is_failing = member->is_failing,
                                           .ring_state = member->is_draining ? HENGE_RING_DRAINING
@@ -168,23 +167,6 @@ Test(aside, only_a_failed_co_owner_keeps_a_pinned_member_up) {
     cluster.members[co_owner(members[0], 0)].is_dead = true;
     run(1000);
     cr_expect_not(is_down(members[0]));
-}
-
-/* It would bring the others back, and the primaries would move back and forth. */
-Test(aside, an_older_coordinator_keeps_its_stricter_limits) {
-    uint32_t members[15];
-    pick_unrelated(15, members);
-    cluster.members[0].is_older = true;
-    const struct topology_report coordinator = {
-        .cluster_id = 1, .run = 1, .disk_id = 1, .has_store = true, .may_propose = true};
-    topology_report_write(&coordinator, cluster.members[0].report);
-    for (uint32_t i = 0; i < 15; i++) {
-        const bool is_pinned = i < 2;
-        report(members[i],
-               (struct fault_report){.flags = is_pinned ? FAULT_VIEW_PINNED : FAULT_STORAGE_ERROR});
-        run(2000);
-        cr_expect_eq(is_down(members[i]), i != 1 && i <= 12, "member %u", i);
-    }
 }
 
 Test(aside, failing_health_does_not_use_up_the_wait_for_a_hung_disk) {

@@ -275,15 +275,6 @@ Test(gray, joiners_are_withdrawn_although_their_links_have_set_owners_aside) {
     cr_assert_eq(latest()->change_epoch, 0);
 }
 
-Test(gray, nothing_is_set_aside_while_an_older_coordinator_would_undo_it) {
-    world_begin_managed(5, 1);
-    node_of('c')->report.ignores_faults = true;
-    report('e', FAULT_STALLED, "");
-    expect_down("");
-    node_of('c')->report.ignores_faults = false;
-    expect_down("e");
-}
-
 /* --- Silence --- */
 
 enum { PROMPT_MS = 400 }; /* less than a standby coordinator waits for its turn */

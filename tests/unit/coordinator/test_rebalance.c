@@ -62,13 +62,6 @@ Test(rebalance, repeating_it_changes_nothing) {
     cr_assert(latest()->rings_epoch == rings_epoch);
 }
 
-Test(rebalance, it_is_refused_until_every_member_is_upgraded) {
-    node_of('c')->report.evens_zones = false;
-    world_run(100);
-    cr_assert(change('a', "rebalance") == HENGE_REFUSED);
-    expect_text(world.reason, "c runs a release");
-}
-
 Test(rebalance, it_needs_space_both_when_requested_and_when_it_starts) {
     report_space("e", 10, 750);
     cr_assert(change('a', "rebalance") == HENGE_REFUSED);

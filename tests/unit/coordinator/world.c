@@ -45,9 +45,7 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
                                                     : is_suspect ? HENGE_SUSPECT
                                                                  : HENGE_ALIVE,
                                           .ring_state = peer->ring_state,
-                                          .is_confirmed = peer->is_confirmed,
-                                          .has_feature = !peer->is_old,
-                                          .has_partitions = !peer->is_old};
+                                          .is_confirmed = peer->is_confirmed};
 }
 
 static struct coordinator_cluster cluster_of(const struct node *node) {
@@ -100,8 +98,7 @@ void node_start(char letter) {
         (struct topology_report){.disk_id = disk_id != 0 ? disk_id : random_u64(&world.random),
                                  .run = random_u64(&world.random),
                                  .has_store = true,
-                                 .knows_steps = true,
-                                 .evens_zones = true};
+                                 .knows_steps = true};
     topology_report_write(&node->report, node->report_text);
     const struct coordinator_options options = {.memory = &world.memory,
                                                 .name = node->name,
@@ -268,9 +265,9 @@ static void update_version(void) {
     for (int i = 0; i < NODES_MAX; i++) {
         const struct node *node = &world.nodes[i];
         const uint16_t fields[] = {
-            node->weight,     (uint16_t)node->ring_state, node->side,         node->is_old,
-            node->is_unaware, node->is_suspect,           node->is_confirmed, node->is_listed,
-            node->is_running, (uint16_t)node->sees_dead};
+            node->weight,     (uint16_t)node->ring_state, node->side,
+            node->is_unaware, node->is_suspect,           node->is_confirmed,
+            node->is_listed,  node->is_running,           (uint16_t)node->sees_dead};
         hash = hash64_seeded(fields, sizeof(fields), hash ^ hash64_text(node->report_text));
         hash = hash64_pair(hash, hash64_text(node->faults) ^ hash64_text(node->space));
     }

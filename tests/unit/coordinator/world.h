@@ -27,7 +27,6 @@ struct node {
     uint16_t weight;
     enum henge_ring_state ring_state;
     uint8_t side;
-    bool is_old;     /* lacks the feature */
     bool is_stalled; /* answers gossip, but its application does not poll */
     bool is_deaf;    /* receives no records by gossip */
     bool is_unaware; /* its failure detector has not noticed any failure yet */

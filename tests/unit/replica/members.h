@@ -6,9 +6,6 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-/* Makes all members appear to run release 0.2. See test_operations.c. */
-extern bool runs_0_2;
-
 static inline struct henge_topology *topology_of(uint32_t index) {
     return henge_replica_topology(replicas.members[index].replica);
 }

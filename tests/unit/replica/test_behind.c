@@ -119,18 +119,6 @@ Test(behind, a_repair_counts_while_another_owner_is_down, TIER_CI) {
     expect_recovery();
 }
 
-Test(behind, a_release_without_lists_is_measured, TIER_CI) {
-    struct client *client = form(3);
-    char text[16];
-    (void)snprintf(text, sizeof(text), "1 %d", HENGE_SERVICE_SHARDS);
-    cr_assert_eq(henge_node_set_metadata(replicas.members[SLOW].node, REPLICA_METADATA_KEY, text),
-                 HENGE_OK);
-    replicas_run(1000);
-    miss_writes(client);
-    cr_expect(warns(1, "m2 is"));
-    expect_recovery();
-}
-
 Test(behind, an_overflow_of_the_list_hides_nothing, TIER_CI) {
     struct client *client = form(3);
     const uint64_t bytes_max = primary()->unsettled.bytes_max;

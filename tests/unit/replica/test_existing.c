@@ -181,15 +181,6 @@ Test(existing, different_records_prevent_the_initialization) {
     expect_replicated(MEMBERS);
 }
 
-Test(existing, an_older_member_is_not_taken_for_empty) {
-    runs_0_2 = true;
-    add_all();
-    load(0, 0);
-    start_all();
-    replicas_run(20000);
-    cr_assert_eq(status_of(0).epoch, 0);
-}
-
 Test(existing, copies_that_differ_in_one_value_prevent_the_initialization) {
     const uint32_t key = KEYS;
     struct henge_record record = {

@@ -113,15 +113,6 @@ Test(handoff, members_may_have_different_numbers_of_shards) {
     cr_expect_leq(use_all_shards(4), 2 * 3 * (7 + 4));
 }
 
-Test(handoff, an_older_release_gets_each_key_on_its_own_shard) {
-    replicas.copies = 1;
-    form(3, (uint32_t[]){4, 4, 4}, true);
-    runs_0_2 = true; /* the shards notice that in the next view */
-    cr_assert_eq(henge_node_set_metadata(replicas.members[0].node, "new", "view"), HENGE_OK);
-    replicas_run(1000);
-    cr_expect_eq(use_all_shards(3), 2 * 2 * 4);
-}
-
 /* Together, they are several times what the queues between the shards may hold. */
 static void ignore(void *context, const struct henge_result *result) {
     (void)context;

@@ -1,6 +1,5 @@
 /* Every kind of operation, executed on its primary and forwarded to it, and the kinds that one side
  * does not know. */
-#include "henge/versions.h"
 #include "services/replica/requests/requests.h"
 #include "tests/support/replicas.h"
 #include <criterion/criterion.h>
@@ -9,6 +8,7 @@
 TestSuite(operations, .init = replicas_begin, .fini = replicas_end);
 
 enum { COMMAND = 7, TEXT_BYTES = 16, RESULTS_MAX = 4, UNKNOWN_KIND = 200, TIMEOUT_MS = 5000 };
+enum { UNKNOWN_REQUEST = 7 };
 
 /* --- Each kind's expected behavior --- */
 
@@ -50,47 +50,32 @@ static uint32_t quota; /* of updates that run although `postpones` is set */
 static struct henge_result results[RESULTS_MAX];
 static char values[RESULTS_MAX][TEXT_BYTES];
 static bool is_disk_full, postpones, holds_stop;
-bool runs_0_2;
-static struct {
-    uint32_t count, kind;
-    struct henge_record record; /* the first; without its bytes */
-} forwarded;
+static uint32_t garbled; /* COMPAREs that were sent as an unknown kind */
+static bool garbles;
+static uint32_t forwards;
 
 /* The linker's --wrap option dictates these names. */
-__typeof__(henge_member_version) __real_henge_member_version, __wrap_henge_member_version;
 __typeof__(messenger_request_to_service) __real_messenger_request_to_service,
     __wrap_messenger_request_to_service;
 
-enum henge_status __wrap_henge_member_version(const struct henge_member *member,
-                                              struct henge_version *version_out) {
-    const enum henge_status status = __real_henge_member_version(member, version_out);
-    if (runs_0_2) {
-        *version_out = (struct henge_version){.minor = 2};
-    }
-    return status;
-}
-
-/* Records the last FORWARD, and may turn one of a single operation into that of release 0.2.0. */
+/* Counts the FORWARDs, and may turn a COMPARE into a kind that its receiver does not know. */
 enum henge_status __wrap_messenger_request_to_service(struct henge_messenger *messenger,
                                                       uint16_t service, bool is_ordered,
                                                       const struct henge_message *message,
                                                       const struct message_parts *parts,
                                                       uint64_t *id_out) {
     struct bytes_reader reader = bytes_reader_of(parts->header, parts->header_bytes);
-    struct henge_message sent = *message;
-    uint8_t body[64];
+    struct message_parts sent = *parts;
+    uint8_t header[WIRE_HEADER_BYTES];
     (void)bytes_get_u64(&reader);
     const uint32_t kind = bytes_get_u32(&reader);
-    if (kind == REQUEST_FORWARD || kind == REQUEST_FORWARD_EXTENDED) {
-        reader = bytes_reader_of(message->payload, message->payload_bytes);
-        forwarded.count += wire_get_record(&reader, &forwarded.record);
-        forwarded.kind = kind;
-        if (runs_0_2 && message->payload_bytes <= sizeof(body)) {
-            sent.payload = memcpy(body, message->payload, message->payload_bytes);
-            memset(body + sizeof(uint64_t), 0, sizeof(uint64_t));
-        }
+    forwards += kind == REQUEST_FORWARD;
+    if (garbles && kind == REQUEST_COMPARE) {
+        sent.header = memcpy(header, parts->header, sizeof(header));
+        header[sizeof(uint64_t)] = UNKNOWN_REQUEST;
+        garbled++;
     }
-    return __real_messenger_request_to_service(messenger, service, is_ordered, &sent, parts,
+    return __real_messenger_request_to_service(messenger, service, is_ordered, message, &sent,
                                                id_out);
 }
 
@@ -191,18 +176,11 @@ static void form_cluster(void) {
     store_old_value();
 }
 
-/* The shards look up the members' versions again in the next view. */
-static void imitate_release_0_2(void) {
-    runs_0_2 = true;
-    cr_assert_eq(henge_node_set_metadata(replicas.members[other].node, "new", "view"), HENGE_OK);
-    replicas_run(1000);
-}
-
 static void expect_example(uint32_t member, uint32_t kind, const struct example *example) {
     store_old_value();
-    forwarded.count = 0;
+    forwards = 0;
     const struct henge_result result = execute(member, kind, "arg");
-    cr_expect_eq(forwarded.count, member != primary, "kind %u", kind);
+    cr_expect_eq(forwards, member != primary, "kind %u", kind);
     cr_expect(result.outcome == HENGE_DONE && result.existed == example->existed &&
                   result.code == example->code && is_text(result.value, example->returned),
               "kind %u: %s", kind, henge_status_text(result.status));
@@ -236,38 +214,30 @@ Test(operations, every_kind_that_grows_a_value_respects_the_reserve) {
     }
 }
 
-Test(operations, the_released_kinds_keep_their_encoding) {
-    static const uint64_t codes[] = {0, 1, 2, 3, 4 + COMMAND};
-    struct example example;
-    form_cluster();
-    imitate_release_0_2();
-    for (uint32_t kind = 0; kind < sizeof(codes) / sizeof(codes[0]); kind++) {
-        cr_assert(example_of(kind, &example));
-        expect_example(other, kind, &example);
-        cr_expect(forwarded.kind == 6 && forwarded.record.version.high == codes[kind]);
-        cr_expect_eq(forwarded.record.is_deleted, kind != HENGE_OP_PUT && kind != HENGE_OP_UPDATE);
-    }
-}
-
 Test(operations, an_unknown_kind_fails_without_affecting_its_batch) {
     form_cluster();
     submit(other, HENGE_OP_PUT, "new");
     submit_unknown(other);
     submit(other, HENGE_OP_GET, "");
     await_results();
-    cr_expect(forwarded.count == 1 && forwarded.kind == REQUEST_FORWARD_EXTENDED);
+    cr_expect(forwards == 1);
     cr_expect(results[0].outcome == HENGE_DONE && is_text(results[2].value, "new"));
     cr_expect(results[1].outcome == HENGE_NOT_EXECUTED && results[1].status == HENGE_UNSUPPORTED);
     cr_expect_eq(updates, 0);
 }
 
-Test(operations, a_new_kind_is_not_sent_to_release_0_2) {
+/* 0.7.0 sends such requests to a member whose metadata has yet to arrive. */
+Test(operations, a_fetch_that_is_rejected_as_unknown_is_retried) {
     form_cluster();
-    imitate_release_0_2();
-    submit_unknown(other);
-    await_results();
-    cr_expect(results[0].outcome == HENGE_NOT_EXECUTED && results[0].status == HENGE_UNSUPPORTED);
-    cr_expect_eq(forwarded.count, 0);
+    replicas_close(&replicas.members[other]);
+    replicas_lose_all(other);
+    garbles = true;
+    cr_assert_eq(replicas_open(&replicas.members[other], 1), HENGE_OK);
+    REPLICAS_AWAIT(garbled > 0);
+    replicas_run(3000);
+    cr_assert_null(replicas_find(other, key, sizeof(key)));
+    garbles = false;
+    REPLICAS_AWAIT(replicas_find(other, key, sizeof(key)) != NULL);
 }
 
 Test(operations, a_postponed_update_keeps_its_place) {
@@ -300,7 +270,7 @@ Test(operations, postponed_updates_share_one_round) {
     }
     cr_assert_eq(in_flight, 0);
     cr_expect_eq(results[RESULTS_MAX - 1].outcome, HENGE_DONE);
-    cr_expect_eq(forwarded.count, 1);
+    cr_expect_eq(forwards, 1);
     cr_expect_eq(replicas_stats(primary).write_rounds, rounds + 1);
 }
 

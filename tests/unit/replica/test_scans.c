@@ -264,10 +264,6 @@ Test(scans, fail_where_they_are_unsupported) {
     replicas_form(3, (uint32_t[]){1, 1, 1});
     write_keys(0, 'a', 0, 100, KEY_BYTES);
     cr_expect_eq(run_scan(0, group_scan('a')).status, HENGE_UNSUPPORTED);
-    runs_0_2 = true;
-    replicas_close(&replicas.members[0]); /* it remembers the other members' protocols */
-    cr_assert_eq(replicas_open(&replicas.members[0], 1), HENGE_OK);
-    cr_expect_eq(run_scan(0, (struct henge_scan){0}).status, HENGE_UNSUPPORTED);
 }
 
 Test(scans, reject_invalid_arguments) {

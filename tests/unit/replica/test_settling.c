@@ -1,8 +1,7 @@
-/* The list of unsettled keys where a check of all owners is impossible: next to a member of an
- * older release, while an owner is down, and when the list overflows. */
+/* The list of unsettled keys where a check of all owners is impossible: while an owner is down, and
+ * when the list overflows. */
 #include "services/replica/state/state.h"
 #include "tests/unit/replica/members.h"
-#include <stdio.h>
 
 static void begin(void) {
     replicas_begin();
@@ -12,7 +11,7 @@ static void begin(void) {
 
 TestSuite(settling, .init = begin, .fini = replicas_end);
 
-enum { KEYS = 200, LIST_BYTES = 128 * 100, LAST = 2 /* the member that is old, slow or down */ };
+enum { KEYS = 200, LIST_BYTES = 128 * 100, LAST = 2 /* the member that is slow or down */ };
 
 static uint32_t in_flight;
 
@@ -43,15 +42,6 @@ static void form(uint32_t members) {
     replicas.copies = members;
     replicas_form(members, (const uint32_t[]){1, 1, 1, 1, 1});
     replicas_run(3000);
-}
-
-/* The others then send it no CHECK, SETTLED or LIST. */
-static void imitate_older_release(void) {
-    char text[16];
-    (void)snprintf(text, sizeof(text), "1 %d", HENGE_SERVICE_SHARDS);
-    cr_assert_eq(henge_node_set_metadata(replicas.members[LAST].node, REPLICA_METADATA_KEY, text),
-                 HENGE_OK);
-    replicas_run(1000);
 }
 
 /* An owner is not sent a write while an earlier one has gone unanswered for a second. */
@@ -103,12 +93,6 @@ Test(settling, a_missed_write_does_not_wait_for_a_scrub) {
     cr_expect_eq(replicas_stats(LAST).repairs_pending, 1);
 }
 
-Test(settling, a_missed_write_reaches_an_older_release) {
-    form(3);
-    imitate_older_release();
-    expect_repair_of_missed_write();
-}
-
 Test(settling, a_missed_write_is_repaired_while_another_owner_is_down) {
     form(5);
     replicas_close(&replicas.members[4]);
@@ -121,10 +105,9 @@ static struct unsettled *list_of(uint32_t member) {
     return &henge_replica_shard(replicas.members[member].replica, 0)->unsettled;
 }
 
-Test(settling, tombstones_are_collected_next_to_an_older_release_although_the_lists_overflow) {
+Test(settling, tombstones_are_collected_although_the_lists_overflow) {
     replicas.options.tombstone_age_s = 2;
     form(3);
-    imitate_older_release();
     list_of(0)->bytes_max = list_of(1)->bytes_max = LIST_BYTES / 5;
     execute(HENGE_OP_PUT, 0, KEYS);
     execute(HENGE_OP_DELETE, 0, KEYS);

@@ -99,16 +99,3 @@ Test(tombstones, are_collected_although_the_primaries_keep_changing) {
     }
     cr_expect_eq(records(), 0);
 }
-
-/* Such a member would run on a restored disk that lacks them. */
-Test(tombstones, stay_for_an_hour_next_to_an_earlier_release) {
-    replicas_form(3, (uint32_t[]){1, 1, 1});
-    for (uint32_t i = 0; i < 3; i++) {
-        henge_replica_shard(replicas.members[i].replica, 0)->garbage.pressure.bytes_max = 0;
-    }
-    runs_0_2 = true; /* the shards look up the members' versions again in the next view */
-    cr_assert_eq(henge_node_set_metadata(replicas.members[0].node, "new", "view"), HENGE_OK);
-    write_and_delete();
-    replicas_run(120000);
-    cr_expect_eq(records(), UINT64_C(3) * KEYS);
-}

@@ -110,9 +110,7 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
                                   .weight = record->weight,
                                   .status = (enum henge_member_status)member->status,
                                   .ring_state = (enum henge_ring_state)record->ring_state,
-                                  .is_confirmed = is_firm,
-                                  .has_feature = true,
-                                  .has_partitions = true};
+                                  .is_confirmed = is_firm};
 }
 
 static struct coordinator_cluster cluster_of(struct host *host) {

@@ -103,10 +103,10 @@ static enum henge_status join(struct draft *draft, const char *name) {
         draft_note(draft, "already a member", name);
         return HENGE_OK;
     }
-    if (peer_is_live(peer) && peer_is_too_old(&peer->gossip, &draft->record)) {
+    if (peer_is_live(peer) && peer_lacks_expiry(&peer->gossip, &draft->record)) {
         return draft_refuse(draft, HENGE_REFUSED,
-                            "%s cannot join because it runs a release without %s; upgrade it", name,
-                            peer_lacks(&peer->gossip, &draft->record));
+                            "%s cannot join because its storage engine lacks expiry; upgrade it",
+                            name);
     }
     if (!peer_follows(peer, draft->base)) {
         return draft_refuse(draft, HENGE_REFUSED,

@@ -16,7 +16,7 @@ struct chooser {
 static void describe_parties(const struct chooser *chooser) {
     const struct draft *draft = chooser->rows->draft;
     const struct topology_record *record = chooser->record;
-    /* An older coordinator would end a join after the step that it finds. */
+    /* A coordinator without steps would end a join after the step that it finds. */
     const bool must_hurry = !steps_are_understood(draft);
     const uint32_t partitions = chooser->target->partitions;
     double weights = 0;

@@ -21,16 +21,6 @@ bool steps_are_understood(const struct draft *draft) {
     return true;
 }
 
-const struct peer *steps_find_uneven_planner(const struct draft *draft) {
-    const struct survey *survey = draft->situation->survey;
-    for (const struct peer *peer = survey->peers; peer < survey->peers + survey->count; peer++) {
-        if (peer_has_report(peer) && !peer->report.evens_zones && may_take_part(draft, peer)) {
-            return peer;
-        }
-    }
-    return NULL;
-}
-
 bool steps_are_used(const struct draft *draft) {
     const struct topology_record *record = &draft->record;
     /* A table that grows wider gives every partition another owner in the same epoch. */

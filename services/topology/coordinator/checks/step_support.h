@@ -5,10 +5,8 @@
 
 #include "services/topology/coordinator/draft/draft.h"
 
-/* Returns false while a member runs a release without steps, or has turned them off. */
+/* Returns false while a member has turned steps off. */
 bool steps_are_understood(const struct draft *draft);
-/* Returns a member whose release does not even out zones, or NULL. */
-const struct peer *steps_find_uneven_planner(const struct draft *draft);
 /* Returns true if the draft's change runs in steps, or will once it is published. */
 bool steps_are_used(const struct draft *draft);
 

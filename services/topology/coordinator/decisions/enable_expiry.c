@@ -3,9 +3,9 @@
  *
  * A member that does not know expiry times would serve them as part of the values. It cannot follow
  * a record that has expiry, so from that epoch on it is never ready, and never becomes a primary or
- * gains a range. That also rules out a downgrade, which is why an upgrade alone enables nothing.
+ * gains a range. That cannot be undone, so it waits for the first key that expires.
  *
- * If a member is down and the others do not know its release, because they have all restarted
+ * If a member is down and the others do not know its engine, because they have all restarted
  * since, the operation times out and the coordinator logs that member's name. */
 #include "services/topology/coordinator/decisions/enable_expiry.h"
 #include "base/mutant.h"

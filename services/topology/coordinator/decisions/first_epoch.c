@@ -3,11 +3,11 @@
  * stored it. Records that were stored by other means can narrow that down to the owners that have
  * them.
  *
- * If those members' records differ, or a member that seems empty runs a release before 0.3.0, the
- * topology is not initialized, and the log names two members that differ. A loaded member cannot
- * join later, except with an identical copy of the store from which the cluster was formed, and
- * only while one of the first owners has not restarted. In an application that converts from gossip
- * mode, a joiner's old records count as outdated copies, and are dropped. */
+ * If those members' records differ, the topology is not initialized, and the log names two members
+ * that differ. A loaded member cannot join later, except with an identical copy of the store from
+ * which the cluster was formed, and only while one of the first owners has not restarted. In an
+ * application that converts from gossip mode, a joiner's old records count as outdated copies, and
+ * are dropped. */
 #include "services/topology/coordinator/decisions/first_epoch.h"
 #include "ring/member_list.h"
 #include "ring/ring_internal.h"
@@ -25,9 +25,7 @@ static enum henge_status check_peers(const struct draft *draft) {
     for (size_t i = 0; i < survey->count; i++) {
         const struct peer *peer = &survey->peers[i];
         const char *problem = NULL;
-        if (!peer->gossip.has_feature) {
-            problem = "runs a release without managed topologies; upgrade it first";
-        } else if (peer->report.cluster_id != 0) {
+        if (peer->report.cluster_id != 0) {
             /* Usually another coordinator has just initialized the cluster. */
             problem = "already holds a topology; if this member does not receive it, `henge "
                       "status` there has the next step";
@@ -205,14 +203,6 @@ static enum henge_status adopt_existing(struct draft *draft) {
             cluster->installed != NULL) {
             return refuse_existing(draft, loaded, peer);
         }
-        /* A joiner drops what it has, so it must be known to be empty. */
-        if (peer->gossip.is_before_0_3 && !peer->report.has_no_data) {
-            draft->situation->needs_operator = true;
-            return draft_refuse(draft, HENGE_REFUSED,
-                                "%s has records, and %s is too old to report whether it has "
-                                "others; upgrade it, or stop it",
-                                loaded->gossip.name, peer->gossip.name);
-        }
         draft_remove(draft, &draft->record.members[i]);
     }
     return HENGE_OK;
@@ -261,7 +251,7 @@ enum henge_status init_compose(struct draft *draft, uint64_t cluster_id, uint32_
     status = status == HENGE_OK ? check_nothing_moves(draft) : status;
     status = status == HENGE_OK ? record_hash(draft) : status;
     status = status == HENGE_OK ? adopt_existing(draft) : status;
-    /* Only a record with partitions has a key hash, so older members cannot overlook it. */
+    /* Only a record with partitions has a key hash. */
     if (status == HENGE_OK &&
         (cluster->placement == HENGE_PLACEMENT_PARTITIONS || draft->record.hash_id != 0)) {
         status = start_partitions(draft);

@@ -353,12 +353,6 @@ static enum henge_status request_rebalance(struct draft *draft,
     if (problem != NULL) {
         return draft_refuse(draft, HENGE_REFUSED, "%s", problem);
     }
-    const struct peer *outdated = steps_find_uneven_planner(draft);
-    if (outdated != NULL) {
-        return draft_refuse(draft, HENGE_REFUSED,
-                            "%s runs a release that cannot rebalance on request; upgrade it first",
-                            outdated->gossip.name);
-    }
     struct henge_topology_plan unreported = {0};
     struct henge_topology_plan *plan = plan_out != NULL ? plan_out : &unreported;
     struct topology_record goal = *record;

@@ -277,17 +277,6 @@ enum henge_status assignment_convert(struct draft *draft) {
         return draft_refuse(draft, HENGE_REFUSED,
                             "the topology already has partitions, or is being converted");
     }
-    for (size_t i = 0; i < survey->count; i++) {
-        const struct peer *peer = &survey->peers[i];
-        const struct topology_member *member = topology_record_find(record, peer->gossip.name);
-        if (!peer->gossip.has_partitions &&
-            (peer_is_live(peer) || (member != NULL && member->next_weight != 0))) {
-            draft->situation->needs_operator = true;
-            return draft_refuse(draft, HENGE_REFUSED,
-                                "%s runs a release without partitions; upgrade it first",
-                                peer->gossip.name);
-        }
-    }
     for (uint32_t i = 0; i < record->members_count; i++) {
         record->members[i].table_id = (uint16_t)i;
     }

@@ -7,7 +7,7 @@
  *
  * A change must leave each receiver two reserves. An automatic one must also leave a tenth of the
  * usable space above that, which is what the member stores plus what is free. If the estimate is
- * too low, the change is suspended and later tried again. Members of older releases, and those with
+ * too low, the change is suspended and later tried again. Members with
  * full metadata, count as having unlimited space. */
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_DRAFT_SPACE_ESTIMATE_H
 #define SERVICES_TOPOLOGY_COORDINATOR_DRAFT_SPACE_ESTIMATE_H

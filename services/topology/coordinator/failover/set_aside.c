@@ -25,10 +25,7 @@
  * - Primaries move by member, not by range. A member with storage errors therefore stays a primary
  *   if all other owners of one of its ranges are down too.
  * - A change that gives ranges to a member that is set aside waits until that member returns or is
- *   taken out.
- * - While a coordinator runs a release without fault reports, only failing health sets a member
- *   aside. While one runs any release before 0.3, at most 12 members may be aside, and the majority
- *   guard counts faults in the whole cluster. */
+ *   taken out. */
 #include "services/topology/coordinator/failover/set_aside.h"
 #include "base/mutant.h"
 
@@ -74,7 +71,6 @@ static const struct rule rules[] = {
 static const struct rule silence_rule = {.wait_ms = 1000, .guards = TAKEOVER | PRIMARY};
 
 enum { REPLICAS_MIN = 3 }; /* with fewer, every quorum needs the faulty member */
-enum { OLDER_ASIDE_MAX = 12 };
 
 /* --- The guards --- */
 
@@ -211,31 +207,7 @@ static bool guards_hold(const struct draft *draft, const struct watch *watch, ui
 /* --- Applying the rules --- */
 
 static bool heeds_reports(const struct draft *draft) {
-    /* A coordinator that ignores fault reports would bring the member back immediately. */
-    return !draft->situation->survey->ignores_faults && draft->record.replicas >= REPLICAS_MIN &&
-           !MUTANT(FAULTS_IGNORED);
-}
-
-/* An older coordinator applies the guards as if all members shared a range, and limits how many are
- * aside. It would keep bringing back a member that fails that test. */
-static bool suits_older_coordinators(const struct draft *draft,
-                                     const struct topology_member *member, uint32_t guards) {
-    const struct topology_record *record = &draft->record;
-    uint32_t impaired = 1, aside = 1;
-    if (!draft->situation->survey->ignores_co_owners || member->weight == 0) {
-        return true;
-    }
-    for (uint32_t i = 0; i < record->members_count; i++) {
-        const struct topology_member *other = &record->members[i];
-        const struct peer *peer = survey_find(draft->situation->survey, other->name);
-        if (other != member && other->weight != 0) {
-            const bool votes = by_blame(other, peer) != OWNER_ABSENT;
-            impaired += other->status != TOPOLOGY_UP || !votes || peer->blame != BLAME_NONE;
-            aside += other->status == TOPOLOGY_DOWN && votes;
-        }
-    }
-    return ((guards & MAJORITY) == 0 || 2 * impaired < record->replicas) &&
-           ((guards & PRIMARY) == 0 || aside <= OLDER_ASIDE_MAX);
+    return draft->record.replicas >= REPLICAS_MIN && !MUTANT(FAULTS_IGNORED);
 }
 
 /* Evidence may predate a member's return, so that is not reversed for a while, unless the member
@@ -249,7 +221,7 @@ static bool has_waited(const struct draft *draft, const struct rule *rule,
 
 const char *aside_reason(const struct draft *draft, const struct topology_member *member,
                          const struct peer *peer, const struct watch *watch) {
-    /* Every release acts on a member's health, which is not part of its fault report. */
+    /* A member's health counts with any number of replicas. */
     if (!heeds_reports(draft) && !peer_asks_to_be_aside(peer)) {
         return NULL;
     }
@@ -263,8 +235,7 @@ const char *aside_reason(const struct draft *draft, const struct topology_member
                               ? !may_return && guards_hold(draft, watch, rule->guards_to_stay)
                               : blame != BLAME_NONE && member_is_in_a_ring(member) &&
                                     has_waited(draft, rule, watch) &&
-                                    guards_hold(draft, watch, rule->guards) &&
-                                    suits_older_coordinators(draft, member, rule->guards);
+                                    guards_hold(draft, watch, rule->guards);
     if (!is_aside) {
         return NULL;
     }

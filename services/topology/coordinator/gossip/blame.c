@@ -216,10 +216,6 @@ static bool blame_assign(struct survey *survey) {
         peer->faults = fault_report_read(peer_is_live(peer) ? peer->gossip.faults : NULL);
         peer->blame = own_blame(peer);
         has_failing_links |= peer->faults.peers_count > 0 || peer->faults.silent_peer != 0;
-        if (peer_is_live(peer) && peer->report.may_propose) {
-            survey->ignores_faults |= peer->report.ignores_faults;
-            survey->ignores_co_owners |= peer->gossip.is_before_0_3;
-        }
     }
     return !has_failing_links || blame_links(survey);
 }

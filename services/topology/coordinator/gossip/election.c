@@ -7,7 +7,7 @@
  * either of them does. */
 static bool is_candidate(const struct coordinator_cluster *cluster, struct peer *peer) {
     return peer_is_live(peer) && topology_report_read(peer->gossip.report, &peer->report) &&
-           peer->report.has_store && !peer_is_too_old(&peer->gossip, cluster->record) &&
+           peer->report.has_store && !peer_lacks_expiry(&peer->gossip, cluster->record) &&
            !peer_is_foreign(peer, cluster->record) &&
            (fault_report_read(peer->gossip.faults).flags & FAULTS_HUNG) == 0;
 }

@@ -14,7 +14,7 @@ bool survey_take(struct memory *memory, const struct coordinator_cluster *cluste
     for (size_t i = 0; i < cluster->peers_count; i++) {
         cluster->peer_at(cluster->context, i, &peers[i].gossip);
         /* Without a report, a member is marked down and cannot join. */
-        if (peer_is_too_old(&peers[i].gossip, cluster->record)) {
+        if (peer_lacks_expiry(&peers[i].gossip, cluster->record)) {
             peers[i].gossip.report = NULL;
         }
         (void)topology_report_read(peers[i].gossip.report, &peers[i].report);

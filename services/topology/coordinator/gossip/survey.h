@@ -36,8 +36,6 @@ struct survey {
     const struct coordinator_cluster *cluster;
     struct peer *peers; /* in name order */
     size_t count;
-    /* Whether this holds for any coordinator that can act. */
-    bool ignores_faults, ignores_co_owners;
 };
 
 /* Returns false if out of memory. */

@@ -171,9 +171,8 @@ static enum decision check_recovery(struct coordinator *coordinator, const struc
     struct change *change = &coordinator->change;
     if (round->awaited != NULL) {
         const struct peer *peer = survey_find(round->situation.survey, round->awaited);
-        if (peer_is_live(peer) && peer_is_too_old(&peer->gossip, round->record)) {
-            explain(change, "%s runs a release without %s; upgrade it", round->awaited,
-                    peer_lacks(&peer->gossip, round->record));
+        if (peer_is_live(peer) && peer_lacks_expiry(&peer->gossip, round->record)) {
+            explain(change, "the storage engine of %s lacks expiry; upgrade it", round->awaited);
         } else if (peer_is_live(peer) && peer_is_foreign(peer, round->record)) {
             explain(change,
                     "%s and %s hold the topologies of different clusters; correct the data_dir of "

@@ -7,7 +7,7 @@
  *   confirmation and its swap. A member that starts without its volume has forgotten its epochs, so
  *   it cannot confirm the store. If a coordinator starts or reconnects while half of the owners or
  *   more are stopped or lack their volumes, and some range needs one of them, nothing fails over
- *   until volumes return or they are declared lost. Coordinators of 0.2.0 lack this safeguard.
+ *   until volumes return or they are declared lost.
  * - If the number of a lost epoch is reused, as when members are declared lost on a restored store,
  *   writes can be lost. When a member with a lost epoch returns, the status reports that fork, and
  *   the topology freezes. After 64 more epochs, it is noticed only if the ring or that member's
