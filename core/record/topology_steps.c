@@ -11,10 +11,10 @@
  * Between changes, only the totals can remain, to say that the table is uneven.
  *
  * A leaving member is encoded with its current weight as its next one, because the step's next ring
- * still has it. A coordinator before 0.3.0 switched the step, dropped the totals because no member has that
- * name, and carried out the drains. Entries that it has left in any other form are ordinary queued
- * changes. A release treats totals with an unknown flag likewise, so a rollback cancels a requested
- * rebalance. */
+ * still has it. A coordinator before 0.3.0 switched the step, dropped the totals because no member
+ * has that name, and carried out the drains. Entries that it has left in any other form are
+ * ordinary queued changes. A release treats totals with an unknown flag likewise, so a rollback
+ * cancels a requested rebalance. */
 #include "core/record/topology_record.h"
 #include "henge/topology.h"
 #include <inttypes.h>

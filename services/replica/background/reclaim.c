@@ -9,8 +9,9 @@
  * The key's primary therefore asks the owners to remove only a tombstone that is settled. An owner
  * first saves the others' receipts (receipts.h), and refuses while it is copying the key (serve.c).
  *
- * A list that overflows, as it does on a full disk, cannot show that a tombstone is settled. The primary then rewrites it, unless it has committed it itself, and sends
- * it to all owners first. It also does that while an owner is unverified, and may have lost it. */
+ * A list that overflows, as it does on a full disk, cannot show that a tombstone is settled. The
+ * primary then rewrites it, unless it has committed it itself, and sends it to all owners first. It
+ * also does that while an owner is unverified, and may have lost it. */
 #include "services/replica/background/reclaim.h"
 #include "base/min_max.h"
 #include "core/record/fault_report.h"

@@ -46,8 +46,8 @@ static inline bool peer_needs_probe(enum henge_member_status status, bool is_con
     return status == HENGE_SUSPECT && !is_confirmed;
 }
 
-/* Returns true if the peer's storage engine cannot follow the record, which may be NULL. The peer may
- * still hold an earlier record. */
+/* Returns true if the peer's storage engine cannot follow the record, which may be NULL. The peer
+ * may still hold an earlier record. */
 static inline bool peer_lacks_expiry(const struct coordinator_peer *peer,
                                      const struct topology_record *record) {
     return record != NULL && record->has_expiry && peer->expiry == EXPIRY_UNSUPPORTED;

@@ -106,7 +106,7 @@ static void configure(const struct member *member, struct henge_config *config) 
     config->weight = member->weight;
     config->topology_lease_ms = member->lease_ms;
     if (member->is_older) { /* it rejects fields that it does not know, unless they are 0 */
-        const size_t known = offsetof(struct henge_config, topology_steps);
+        const size_t known = offsetof(struct henge_config, ring_forget_dead_ms) + sizeof(uint32_t);
         memset((char *)config + known, 0, sizeof(*config) - known);
     }
     config->vnodes = parameters->vnodes + (member->misconfigured_until_ms > world.now_ms);

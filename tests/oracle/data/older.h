@@ -7,6 +7,7 @@
 
 #include "henge/henge.h"
 #include "henge/replica.h"
+#include "henge/scan.h"
 #include "henge/topology.h"
 
 extern const struct henge_allocator older_allocator;
@@ -25,6 +26,10 @@ void (*older_function(const char *name))(void);
 
 #define henge_runtime_create(...) BY_PROCESS(henge_runtime_create, __VA_ARGS__)
 #define henge_update_delete(...) BY_PROCESS(henge_update_delete, __VA_ARGS__)
+#define henge_update_expire(...) BY_PROCESS(henge_update_expire, __VA_ARGS__)
+#define henge_update_info(...) BY_PROCESS(henge_update_info, __VA_ARGS__)
+#define henge_update_next_version(...) BY_PROCESS(henge_update_next_version, __VA_ARGS__)
+#define henge_update_postpone(...) BY_PROCESS(henge_update_postpone, __VA_ARGS__)
 #define henge_update_reply(...) BY_PROCESS(henge_update_reply, __VA_ARGS__)
 #define henge_update_set(...) BY_PROCESS(henge_update_set, __VA_ARGS__)
 
@@ -53,6 +58,7 @@ void (*older_function(const char *name))(void);
 #define henge_replica_shard(...) BY_HANDLE(henge_replica_shard, __VA_ARGS__)
 #define henge_replica_stats(...) BY_HANDLE(henge_replica_stats, __VA_ARGS__)
 #define henge_replica_stop(...) BY_HANDLE(henge_replica_stop, __VA_ARGS__)
+#define henge_replica_submit(...) BY_HANDLE(henge_replica_submit, __VA_ARGS__)
 #define henge_replica_topology(...) BY_HANDLE(henge_replica_topology, __VA_ARGS__)
 #define henge_ring_fingerprint(...) BY_HANDLE(henge_ring_fingerprint, __VA_ARGS__)
 #define henge_ring_members_count(...) BY_HANDLE(henge_ring_members_count, __VA_ARGS__)
@@ -64,9 +70,12 @@ void (*older_function(const char *name))(void);
 #define henge_runtime_fd(...) BY_HANDLE(henge_runtime_fd, __VA_ARGS__)
 #define henge_runtime_poll(...) BY_HANDLE(henge_runtime_poll, __VA_ARGS__)
 #define henge_runtime_start(...) BY_HANDLE(henge_runtime_start, __VA_ARGS__)
+#define henge_shard_cancel(...) BY_HANDLE(henge_shard_cancel, __VA_ARGS__)
 #define henge_shard_fd(...) BY_HANDLE(henge_shard_fd, __VA_ARGS__)
 #define henge_shard_poll(...) BY_HANDLE(henge_shard_poll, __VA_ARGS__)
+#define henge_shard_scan(...) BY_HANDLE(henge_shard_scan, __VA_ARGS__)
 #define henge_shard_submit(...) BY_HANDLE(henge_shard_submit, __VA_ARGS__)
+#define henge_shard_submit_with(...) BY_HANDLE(henge_shard_submit_with, __VA_ARGS__)
 #define henge_storage_done(...) BY_HANDLE(henge_storage_done, __VA_ARGS__)
 #define henge_storage_yield(...) BY_HANDLE(henge_storage_yield, __VA_ARGS__)
 #define henge_topology_change(...) BY_HANDLE(henge_topology_change, __VA_ARGS__)

@@ -167,20 +167,16 @@ void epochs_started(const struct member *member) {
 static struct roster roster_of(const struct member *member,
                                const struct henge_topology_status *status) {
     struct henge_roster_member entry = {.size_bytes = sizeof(entry)};
-    /* An older release takes the current step for the whole change, and so shows other weights. */
-    const bool shows_change = !older_is_loaded();
-    struct roster roster = {
-        .digest = status->cluster_id + status->is_held +
-                  (shows_change ? status->change_epoch : status->change_epoch != 0) * 2};
+    struct roster roster = {.digest =
+                                status->cluster_id + status->is_held + status->change_epoch * 2};
     for (size_t i = 0; henge_topology_member_at(host_of(member)->topology, i, &entry) == HENGE_OK;
          i++) {
         const uint32_t index = view_index_of(entry.name);
         const uint64_t fields[] = {roster.digest,
                                    index,
                                    view_index_of(entry.tokens_of),
-                                   shows_change || status->change_epoch == 0 ? entry.weight : 0,
-                                   shows_change || status->change_epoch == 0 ? entry.next_weight
-                                                                             : 0,
+                                   entry.weight,
+                                   entry.next_weight,
                                    entry.status,
                                    entry.status_epoch,
                                    entry.is_lost};

@@ -110,15 +110,14 @@ static bool open_replica(struct member *member) {
                                                     .fetches_max = world.parameters.fetches_max,
                                                     .keep_ms = world.parameters.keep_ms,
                                                     .wants_primaries = true};
-    const bool postpones = replica_settings.postpones && !member->is_older;
     const struct henge_replica_options options = {
         .size_bytes = sizeof(options),
         .storages = storages,
         .shards = process_shards(member),
         .topology = &topology,
         .context = member,
-        .update = postpones ? update_or_postpone : clients_update,
-        .may_stop = postpones ? may_stop : NULL,
+        .update = replica_settings.postpones ? update_or_postpone : clients_update,
+        .may_stop = replica_settings.postpones ? may_stop : NULL,
         .value_bytes_max = VALUE_BYTES_MAX,
         .memory_bytes_max = shape.memory_bytes_max,
         .stream_bytes_per_s = replica_settings.stream_bytes_per_s,
@@ -126,7 +125,7 @@ static bool open_replica(struct member *member) {
         .tombstone_age_s = replica_settings.tombstone_age_s,
         .topology_event = on_event,
         .lease_clock_ns = leases_clock_ns,
-        .measure_space = member->is_older ? NULL : storage_measure};
+        .measure_space = storage_measure};
     char reason[HENGE_REASON_BYTES] = "";
     *process = (struct process){.restart_delay_ms = NEVER};
     storage_open(member, options.shards, storages);

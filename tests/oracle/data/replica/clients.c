@@ -230,7 +230,7 @@ static const struct client_operation *submit(struct member *member, uint32_t sha
     struct client_operation *operation = operations_begin(key, action);
     const struct key_bytes key_bytes = {world.seed, key};
     const bool is_put = action == ACTION_PUT;
-    const bool is_posted = shape.submits_to_replica && !member->is_older &&
+    const bool is_posted = shape.submits_to_replica &&
                            shard == henge_shard_of(world.keys[key].hash, process_shards(member));
     const struct henge_terms *terms = is_posted ? NULL : expiry_terms(operation);
     const uint32_t value = is_put ? values_make(operation, operation->seen) : 0;
@@ -246,7 +246,7 @@ static const struct client_operation *submit(struct member *member, uint32_t sha
         .done = done,
         .context = operation,
         .delay_ms_max = limits.delay_ms_max,
-        .ticket_out = member->is_older || is_posted ? NULL : &operation->ticket};
+        .ticket_out = is_posted ? NULL : &operation->ticket};
     operation->member = member->index;
     operation->shard = shard;
     operation->must_succeed = clients_expect_success && timeout_ms == 0;

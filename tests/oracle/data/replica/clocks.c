@@ -2,7 +2,6 @@
 #include "tests/oracle/data/replica/clocks.h"
 #include "tests/oracle/data/managed/liveness.h"
 #include "tests/oracle/data/member.h"
-#include "tests/oracle/data/older.h"
 #include "tests/oracle/data/only.h"
 #include "tests/oracle/data/tally.h"
 #include <inttypes.h>
@@ -33,9 +32,8 @@ static void move_outlier(void) {
 }
 
 void clocks_choose(void) {
-    /* The only owner of a key has no clock to compare with, and an older release compares none. */
-    if (only_selects("wrong_clock", roll(2) == 0) && world.parameters.replicas > 1 &&
-        !older_is_loaded()) {
+    /* The only owner of a key has no clock to compare with. */
+    if (only_selects("wrong_clock", roll(2) == 0) && world.parameters.replicas > 1) {
         tally("shapes", "one wrong clock");
         outlier = &world.members[roll(world.parameters.stores)];
         jump_permille = 1U << roll(5);

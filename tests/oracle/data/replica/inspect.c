@@ -37,7 +37,7 @@ bool inspect_is_reclaiming(const struct henge_replica *replica) {
 bool inspect_is_available(struct henge_shard *shard, const char *name) {
     struct henge_member member;
     return shard->view != NULL && henge_members_find(shard->view, name, &member) == HENGE_OK &&
-           owner_is_available(shard, member.slot, REQUEST_READ);
+           owner_is_available(shard, member.slot);
 }
 
 void inspect_limit_listings(struct henge_shard *shard, uint32_t records) {

@@ -104,8 +104,7 @@ static void take_cursor(const struct henge_scan *next) {
 }
 
 static bool may_be_unsupported(void) {
-    return older_is_loaded() ||
-           (scanner.scan.kind == HENGE_SCAN_GROUP && shape.without_groups != 0);
+    return scanner.scan.kind == HENGE_SCAN_GROUP && shape.without_groups != 0;
 }
 
 static void listed(void *context, const struct henge_page *page) {
@@ -151,7 +150,7 @@ static void begin_reads(void) {
 }
 
 static void request_page(struct member *member, uint32_t shard) {
-    if (member->is_older || !process_is_polling(member, shard)) {
+    if (!process_is_polling(member, shard)) {
         return;
     }
     scanner.scan.size_bytes = sizeof(scanner.scan);

@@ -124,15 +124,12 @@ static enum shape_load choose_load(void) {
 static void choose_settings(void) {
     struct replica_settings *chosen = &replica_settings;
     managed_choose_parameters();
-    /* The older release has no flow control, and does not handle damage. */
+    /* The checks of load and damage inspect the members, which must therefore run this version. */
     const bool is_plain = directed != NULL || older_is_loaded();
     const enum shape_load load = is_plain ? SHAPE_LIGHT : choose_load();
-    if (older_is_loaded()) { /* it cannot describe the records that it has before the first epoch */
-        model.init_members = world.parameters.stores;
-    }
     shape_choose(directed != NULL || (only_is_set() && load == SHAPE_LIGHT), load);
     chosen->tombstone_age_s = 1 + roll(5);
-    if (world.seed % 5 == 2 && !older_is_loaded()) {
+    if (world.seed % 5 == 2) {
         tally("shapes", "default tombstone age");
         chosen->tombstone_age_s = 0;
     }
@@ -143,6 +140,7 @@ static void choose_settings(void) {
         world.parameters.replicas = 3;
     }
     if (directed == NULL && load == SHAPE_LIGHT) { /* damage would spread within a group */
+        /* Groups need the wrapped hash, which a shared library does not call. */
         shape_choose_scans(!has_damage && !older_is_loaded());
     }
     chosen->repair_interval_s = has_damage || roll(8) == 0 ? 5 + roll(20) : UINT32_MAX;

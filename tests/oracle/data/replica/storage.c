@@ -233,9 +233,7 @@ static void write_record(struct engine *engine, const struct henge_record *recor
         struct copy *first = &first_copies[copy.value];
         *first = first->counter == 0 || copy_is_newer(*first, copy) ? copy : *first;
     }
-    /* To the older release, the hint is padding. */
-    if (is_merge && !world.members[engine->member].is_older && record->is_newest &&
-        !copy_is_newer(copy, stored)) {
+    if (is_merge && record->is_newest && !copy_is_newer(copy, stored)) {
         fail(FAILURE_API, "m%u merges an old record of key %u as the newest", engine->member, key);
     }
     if (is_merge ? !copy_is_newer(copy, stored)
@@ -526,7 +524,7 @@ void storage_open(const struct member *member, uint32_t shards,
             .save = save,
             .sync = synchronize,
             .allows_expiry = expiry_is_allowed(member->index),
-            .discard = member->is_older ? NULL : discard};
+            .discard = discard};
     }
 }
 
