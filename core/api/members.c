@@ -2,7 +2,7 @@
 #include "core/api/members.h"
 #include "base/runtime_clock.h"
 #include "core/node/views/view.h"
-#include "core/runtime/versions.h"
+#include "core/node/own_record.h"
 #include "henge/members.h"
 #include "membership/state/record_marks.h"
 #include <string.h>

@@ -3,7 +3,11 @@
 #define CORE_NODE_OWN_RECORD_H
 
 #include "henge/config.h"
+#include "henge/versions.h"
 #include "membership/state/record.h"
+
+/* What every node of this library advertises in its boot ID (record_marks.h). */
+extern const struct henge_version own_version;
 
 /* The strings point into `config`. The caller fills in the address, generation and boot ID. Returns
  * HENGE_INVALID if the metadata is not lines of key=value, or has too many pairs. */

@@ -12,7 +12,6 @@
 #include "core/health/health_report.h"
 #include "core/roles/store_link.h"
 #include "core/runtime/node_random.h"
-#include "core/runtime/versions.h"
 #include "membership/state/record_marks.h"
 #include "base/hash.h"
 #include "base/log.h"

@@ -1,5 +1,5 @@
-/* core/runtime/versions.c - this library's version, and those that members advertise. */
-#include "core/runtime/versions.h"
+/* core/runtime/versions.c - the versions and features that members advertise. */
+#include "henge/versions.h"
 #include "membership/state/record_marks.h"
 
 /* In the order of their bits. */
@@ -8,10 +8,6 @@ static const char *const feature_texts[] = {"broadcast",         "installed-ring
                                             "topology",          "partitions",     "expiry",
                                             "serving",           "owner-list",     "owner-digest"};
 enum { FEATURES = sizeof(feature_texts) / sizeof(feature_texts[0]) };
-
-/* The numbers are those of henge_version_text. */
-const struct henge_version own_version = {
-    .major = 0, .minor = 8, .patch = 0, .features = (1U << FEATURES) - 1};
 
 const char *henge_feature_text(uint32_t feature) {
     for (unsigned bit = 0; bit < FEATURES; bit++) {

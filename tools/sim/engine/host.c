@@ -199,9 +199,7 @@ static void halves_create(struct host *host, const struct henge_config *config, 
     self.ring_state = host->awaits_data ? HENGE_RING_JOINING : HENGE_RING_ACTIVE;
     self.address = host_address_of(host->address);
     bytes_of_seed(host, SEED_BOOT, self.boot_id);
-    const uint32_t features = HENGE_FEATURE_HANDOFF | HENGE_FEATURE_SERVING |
-                              HENGE_FEATURE_OWNER_LIST | HENGE_FEATURE_OWNER_DIGEST;
-    boot_id_mark(self.boot_id, &(struct henge_version){.features = features});
+    boot_id_mark(self.boot_id, &own_version);
     settings_complete(host, config, &self, &start);
     done = node_halves_create(&start, now_ns, &host->gossip, &host->detector);
     ASSERT(done); /* sim_memory.h */
