@@ -16,7 +16,8 @@ henge_room(runtime
         health/condition_ownership.c health/condition_paths.c health/condition_transfers.c
         health/condition_inputs.c health/condition_network.c health/condition_rules.c
         health/conditions.c health/down_members.c health/health_report.c
-        health/condition_stops.c health/stop_facts.c health/zone_balance.c
+        health/condition_releases.c health/condition_stops.c health/stop_facts.c
+        health/zone_balance.c
         faults/fault_detector.c faults/link_report.c faults/probe_evidence.c faults/stalls.c
         faults/link_tally.c faults/serving.c faults/suppression.c faults/zones.c
         service/node_census.c service/node_hints.c service/node_topology.c service/service.c

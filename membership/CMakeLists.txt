@@ -27,6 +27,7 @@ henge_room(membership
         protocol/lifecycle/join.c protocol/lifecycle/join_progress.c protocol/lifecycle/leave.c
         protocol/lifecycle/name_conflict.c protocol/lifecycle/partition_healing.c
         protocol/lifecycle/place.c protocol/lifecycle/predecessors.c
+        protocol/lifecycle/release_check.c
         protocol/lifecycle/resumption.c protocol/lifecycle/seed_locator.c protocol/lifecycle/seeds.c
         protocol/lifecycle/succession.c
         protocol/liveness/challenge.c

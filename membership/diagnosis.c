@@ -41,3 +41,13 @@ void membership_diagnose(const struct membership *membership, struct diagnosis *
 const struct cluster_merge *membership_last_merge(const struct membership *membership) {
     return &membership->state.last_merge;
 }
+
+const struct refusals *membership_refusals(const struct membership *membership) {
+    return membership->release_check.refusals;
+}
+
+/* The table of a node that has withdrawn never changes. */
+const struct record *membership_unsupported_member(const struct membership *membership) {
+    const uint32_t slot = membership->release_check.unsupported_slot;
+    return slot != 0 ? member_at(&membership->state, slot)->record : NULL;
+}

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/min_max.h"
 #include "membership/membership_internal.h"
+#include <stdio.h>
 #include "membership/state/dead_owners.h"
 #include "membership/state/dissemination_bound.h"
 #include "membership/state/isolation.h"
@@ -28,6 +29,7 @@ struct membership *membership_create(const struct membership_settings *settings,
     anti_entropy_init(&membership->anti_entropy, memory, store);
     broadcasts_init(&membership->broadcasts, state);
     join_init(&membership->join, memory);
+    membership->release_check.is_first_start = settings->is_first_start;
     lazy_push_init(&membership->lazy_push);
     membership->eviction_notice.send_ns = TIME_NEVER;
     partition_healing_init(&membership->partition_healing, memory);
@@ -53,6 +55,7 @@ void membership_destroy(struct membership *membership) {
     }
     struct node_state *state = &membership->state;
     return_notices_deinit(&membership->return_notices, state);
+    release_check_deinit(&membership->release_check, state);
     owners_destroy(membership->owners);
     challenges_deinit(&membership->challenges, state);
     comparison_deinit(&membership->comparison, state);
@@ -100,7 +103,7 @@ bool membership_wants_watermark(const struct membership *membership) {
     return (membership->state.suspicions.is_watermark_wanted ||
             membership->challenges.is_watermark_wanted ||
             owners_want_watermark(membership->owners)) &&
-           membership->leave.state != LEAVE_DONE && !membership->state.has_yielded;
+           membership->leave.state != LEAVE_DONE && !membership->state.has_withdrawn;
 }
 
 void membership_backlog(struct membership *membership, bool has_backlog) {
@@ -206,8 +209,8 @@ void membership_join(struct membership *membership, const struct henge_address *
                      uint64_t now_ns) {
     struct node_state *state = &membership->state;
     state->now_ns = now_ns;
-    /* A process that has lost its name never rejoins. */
-    if (state->has_yielded) {
+    /* A process that has withdrawn never rejoins. */
+    if (state->has_withdrawn) {
         return;
     }
     const struct member *own = member_own(state);
@@ -249,8 +252,23 @@ void membership_join_seeds_only(struct membership *membership, uint64_t until_ns
     membership->join.seeds_only_ns = until_ns;
 }
 
-const char *membership_join_reason(const struct membership *membership) {
-    return membership->join.reason;
+int membership_join_reason(const struct membership *membership, char *text, size_t capacity) {
+    const struct record *member = membership_unsupported_member(membership);
+    if (member != NULL) {
+        char release[RELEASE_TEXT_BYTES];
+        boot_id_release_text(record_boot_id(member), release);
+        return snprintf(
+            text, capacity,
+            "%s runs %s, which cannot be in one cluster with this release; " UPGRADE_STEP,
+            member->name, release);
+    }
+    return snprintf(text, capacity, "%s",
+                    membership->state.has_withdrawn ? "another live process is using this name"
+                                                    : "");
+}
+
+bool membership_is_first_start(const struct membership *membership) {
+    return membership->release_check.is_first_start;
 }
 
 uint32_t membership_join_outcomes(const struct membership *membership) {

@@ -149,8 +149,11 @@ bool membership_join_is_incomplete(const struct membership *membership);
 /* Until this time only a seed's reply completes the join, because a caller is waiting for the seeds
  * specifically. */
 void membership_join_seeds_only(struct membership *membership, uint64_t until_ns);
-/* Why the join was rejected, if not by a seed; otherwise an empty string. */
-const char *membership_join_reason(const struct membership *membership);
+/* Writes why the join was rejected, if not by a seed, and otherwise an empty string. Returns its
+ * length, as snprintf does. */
+int membership_join_reason(const struct membership *membership, char *text, size_t capacity);
+/* True until it is clear that this node will not withdraw because of a member's release. */
+bool membership_is_first_start(const struct membership *membership);
 /* The replies to this join so far, as a bit mask of 1 << enum seed_outcome. */
 uint32_t membership_join_outcomes(const struct membership *membership);
 /* Describes the reply of the seed at `index`, and what the operator can do about it. Returns false
@@ -317,6 +320,10 @@ void membership_slots_free(struct membership *membership);
 
 void membership_diagnose(const struct membership *membership, struct diagnosis *diagnosis_out);
 const struct cluster_merge *membership_last_merge(const struct membership *membership);
+/* NULL if there has been none. */
+const struct refusals *membership_refusals(const struct membership *membership);
+/* The member because of whose release this node has withdrawn, or NULL. */
+const struct record *membership_unsupported_member(const struct membership *membership);
 void membership_counters_get(struct membership *membership, struct membership_counters *out);
 
 #endif

@@ -36,6 +36,7 @@
 #include "membership/protocol/lifecycle/place.h"
 #include "membership/protocol/lifecycle/predecessors.h"
 #include "membership/protocol/liveness/refutation.h"
+#include "membership/protocol/lifecycle/release_check.h"
 #include "membership/protocol/lifecycle/resumption.h"
 #include "membership/protocol/partitions/absence.h"
 #include "membership/protocol/partitions/quiet_healing.h"
@@ -92,6 +93,7 @@ struct membership {
     struct recent_returns recent_returns;
     struct quiet_healing quiet_healing;
     struct refutation refutation;
+    struct release_check release_check;
     struct return_notices return_notices;
     struct ring_spread ring_spread;
     struct seed_locator seed_locator;
@@ -148,6 +150,8 @@ void ownership_step(struct membership *membership, uint64_t watermark_ns);
 
 /* Passes the result of the table pull to the join. Does nothing for JOIN_PULL_OPEN. */
 void end_join_pull(struct membership *membership, enum join_pull pull);
+/* Ends the first start with this release once it has an outcome (release_check.h). */
+void settle_first_start(struct membership *membership);
 /* Applies the outcome of a conflict over this node's name. */
 void settle_name(struct membership *membership, const struct conflict_outcome *outcome,
                  const struct henge_address *address);

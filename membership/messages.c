@@ -165,6 +165,10 @@ static void receive_join(struct membership *membership, struct incoming_message 
     if (!join_request_get(&membership->join, state, incoming, can_stream, &request)) {
         return;
     }
+    if (request.reply.result == JOIN_REFUSED_RELEASE) {
+        release_check_refused(&membership->release_check, state, &incoming->header,
+                              &request.fields);
+    }
     if (request.is_admitted &&
         membership_apply(membership, &request.joiner, &request.fields, MERGE_GOSSIP, incoming)
                 .outcome == MERGE_REFUSED) {
@@ -280,19 +284,42 @@ static void receive_leave(struct membership *membership, struct incoming_message
     }
 }
 
-/* Name conflicts. */
+/* Withdrawal. */
 
-/* This node has lost its name, and stops participating permanently. */
-static void yield_name(struct membership *membership, const struct henge_address *address,
-                       uint64_t generation) {
-    struct node_state *state = &membership->state;
-    state->has_yielded = true;
-    state->counters.conflicts++;
+/* Stops participating permanently. It is no leave, so the node keeps its place in the ring. */
+static void withdraw(struct membership *membership) {
+    membership->state.has_withdrawn = true;
     membership->join.state = JOIN_REFUSED;
-    membership->join.reason = "another live process is using this name";
     if (membership->leave.state == LEAVE_IN_PROGRESS) {
         membership->leave.state = LEAVE_DONE;
     }
+}
+
+void settle_first_start(struct membership *membership) {
+    struct release_check *check = &membership->release_check;
+    const struct node_state *state = &membership->state;
+    if (!check->is_first_start || state->has_withdrawn) {
+        return;
+    }
+    if (check->unsupported_slot != 0) {
+        withdraw(membership);
+        if (state->observer.on_upgrade_refused != NULL) {
+            state->observer.on_upgrade_refused(state->observer.context);
+        }
+    } else if (membership->join.state == JOIN_DONE || owners_are_informed(membership->owners) ||
+               state->counters.evictions > 0) {
+        /* An operator who evicts members from a lone node has declared it the cluster. */
+        check->is_first_start = false;
+    }
+}
+
+/* Name conflicts. */
+
+static void yield_name(struct membership *membership, const struct henge_address *address,
+                       uint64_t generation) {
+    struct node_state *state = &membership->state;
+    withdraw(membership);
+    state->counters.conflicts++;
     if (state->observer.on_conflict != NULL) {
         state->observer.on_conflict(state->observer.context, 0, address, generation);
     }
@@ -459,8 +486,12 @@ void membership_receive(struct membership *membership, const uint8_t *message, s
     if (incoming.header.source_name_hash == state->name_hash && !is_join && !is_identity) {
         return;
     }
-    /* A process that has lost its name only answers queries about that name. */
-    if (state->has_yielded && type != MESSAGE_IDENTITY_QUERY) {
+    if (type != MESSAGE_JOIN &&
+        release_check_ignores(&membership->release_check, state, &incoming.header)) {
+        return;
+    }
+    /* A process that has withdrawn only answers queries about its name. */
+    if (state->has_withdrawn && type != MESSAGE_IDENTITY_QUERY) {
         return;
     }
     /* The sender's generation is too far in the future, so one of the two clocks is wrong. This
@@ -477,4 +508,5 @@ void membership_receive(struct membership *membership, const uint8_t *message, s
     dispatch(membership, &incoming);
     return_notices_contacted(&membership->return_notices, state, &incoming);
     incoming_end(state, &incoming);
+    settle_first_start(membership);
 }

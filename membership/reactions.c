@@ -100,6 +100,7 @@ static void react_to_change(struct membership *membership, const struct merge_ca
         }
         return;
     }
+    release_check_follow(&membership->release_check, state, result->slot);
     returns_react(membership, result->slot, transition);
     predecessors_follow(&membership->predecessors, state, membership_known_side(membership),
                         cause->update->name_hash, transition);

@@ -153,7 +153,8 @@ void membership_step(struct membership *membership, uint64_t now_ns, uint64_t wa
     state->outbox = outbox;
     dissemination_bound_cache(state);
     pulls_step(&membership->anti_entropy.pulls, state);
-    if (state->has_yielded) {
+    settle_first_start(membership);
+    if (state->has_withdrawn) {
         return;
     }
     const bool is_gone = membership->leave.state == LEAVE_DONE;
@@ -196,7 +197,7 @@ void membership_step(struct membership *membership, uint64_t now_ns, uint64_t wa
 }
 
 uint64_t membership_deadline(const struct membership *membership) {
-    if (membership->state.has_yielded) {
+    if (membership->state.has_withdrawn) {
         return stream_payloads_deadline(&membership->anti_entropy.pulls.payloads);
     }
     bool is_gone = membership->leave.state == LEAVE_DONE;

@@ -255,6 +255,19 @@ static void reason_set(char *reason_out, size_t reason_bytes, const char *step,
     }
 }
 
+/* The caller cannot ask for the report on a refused join, because it gets no node. */
+static void reason_of_join(struct henge_node *node, enum henge_status status, char *reason_out,
+                           size_t reason_bytes) {
+    char report[HENGE_REASON_BYTES];
+    reason_set(reason_out, reason_bytes, "join", status);
+    if (status == HENGE_REFUSED && reason_out != NULL && reason_bytes > 0 &&
+        henge_node_join_report(node, report, sizeof(report)) == HENGE_OK && report[0] != '\0') {
+        const size_t used = strlen(reason_out);
+        snprintf(reason_out + used, reason_bytes - used, ": %.*s", (int)strcspn(report, "\n"),
+                 report);
+    }
+}
+
 enum henge_status henge_open(const struct henge_config *config,
                              const struct henge_runtime_options *options, unsigned join_timeout_ms,
                              struct henge_node **node_out, char *reason_out, size_t reason_bytes) {
@@ -278,7 +291,7 @@ enum henge_status henge_open(const struct henge_config *config,
     if (config->seeds_count > 0) {
         status = henge_node_join(node, NULL, 0, join_timeout_ms);
         if (status != HENGE_OK) {
-            reason_set(reason_out, reason_bytes, "join", status);
+            reason_of_join(node, status, reason_out, reason_bytes);
         }
     }
     if (status != HENGE_OK && status != HENGE_TIMEOUT) {

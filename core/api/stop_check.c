@@ -12,7 +12,9 @@
 #include "core/runtime/node_guard.h"
 #include "core/runtime/runtime_internal.h"
 #include "core/service/node_census.h"
+#include "membership/state/record_marks.h"
 #include <stdio.h>
+#include <string.h>
 
 #define ANSWER_NS NS_PER_S
 #define ANSWER_NS_PER_MEMBER (NS_PER_MS / 10) /* a census paces its queries */
@@ -66,6 +68,33 @@ bool stop_query_read(const struct henge_stop_query *given, struct henge_stop_que
     (void)snprintf(reason, HENGE_REASON_BYTES,
                    "the query needs its size_bytes, and a member, a zone or a batch size");
     return false;
+}
+
+void stop_result_check_releases(const struct henge_view *view, const struct henge_stop_query *query,
+                                struct henge_stop_report *report, char reason[HENGE_REASON_BYTES]) {
+    const struct record *unsupported = NULL;
+    struct henge_member member;
+    size_t named = 0;
+    for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
+        if (member.status > HENGE_SUSPECT || record_is_supported(member.record)) {
+            continue;
+        }
+        unsupported = member.record;
+        for (size_t k = 0; k < query->members_count; k++) {
+            named += strcmp(query->members[k], member.name) == 0;
+        }
+    }
+    if (unsupported == NULL ||
+        (named > 0 && named == query->members_count && query->zones_count == 0)) {
+        return;
+    }
+    char release[RELEASE_TEXT_BYTES];
+    boot_id_release_text(record_boot_id(unsupported), release);
+    report->result = HENGE_STOP_STALE_VIEW;
+    (void)snprintf(reason, HENGE_REASON_BYTES,
+                   "%s runs %s, which cannot be in one cluster with this release; upgrade it "
+                   "to " OLDEST_SUPPORTED_RELEASE " or later before you stop any other member",
+                   unsupported->name, release);
 }
 
 enum henge_status stop_result_write(enum henge_status status,
@@ -223,6 +252,9 @@ static enum henge_status decide(struct henge_stop_check *check,
     status = view->topology != NULL
                  ? HENGE_UNSUPPORTED
                  : stop_decide(view, &check->call.facts, query, &check->memory, report, reason);
+    if (status == HENGE_OK) {
+        stop_result_check_releases(view, query, report, reason);
+    }
     henge_reader_end(check->reader);
     return status;
 }

@@ -95,6 +95,7 @@ void maintenance_collect(struct henge_node *node, struct node_facts *facts) {
     membership_own_fields(gossip->membership, &own);
     facts->generation = member_generation(self);
     facts->is_accepted = counter_get(&gossip->counters.is_joined) != 0;
+    facts->is_first_start = membership_is_first_start(gossip->membership);
     facts->weight = own.weight;
     facts->is_draining = self->record->ring_state == HENGE_RING_DRAINING;
     facts->tokens = tokens_of(gossip);

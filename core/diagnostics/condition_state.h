@@ -42,6 +42,7 @@ struct condition_inputs {
     struct recent_count members_rejected, rings_rejected, name_challenges;
     uint32_t dead_warning_s;
     uint32_t troubled[TROUBLE_COUNT];
+    uint32_t unsupported;                    /* live members whose release is too old */
     counter members_not_serving, is_serving; /* for the metrics */
     char seeds[128];                         /* "a:7946, b:7946, ...", for messages */
     bool has_other_seeds;    /* the configuration names a seed other than this node */

@@ -167,7 +167,7 @@ static void log_silent(struct node_log *log, const struct gossip_node *node) {
     log->is_silent = node->is_silent;
     if (node->is_silent && node->is_evicted) {
         log_evicted(log, node);
-    } else if (node->is_silent) {
+    } else if (counter_get(&node->counters.has_name_conflict) != 0) {
         log_name_taken(log, node);
     }
 }
@@ -215,6 +215,22 @@ static void log_merge(struct node_log *log, const struct gossip_node *node, uint
     }
 }
 
+static void log_refused_release(struct node_log *log, const struct gossip_node *node,
+                                uint64_t now_ns) {
+    const struct refusals *refusals = membership_refusals(node->membership);
+    uint32_t withheld;
+    if (refusals == NULL || refusals->count == log->refusals) {
+        return;
+    }
+    log->refusals = refusals->count;
+    if (log_pace_is_due(&log->refusal, refusals->name, now_ns, &withheld)) {
+        log_write(log->log, HENGE_LOG_ERROR,
+                  "%s: %s cannot join, because it runs %s, which cannot be in one cluster with "
+                  "this release; " UPGRADE_STEP,
+                  log->config->name, refusals->name, refusals->release);
+    }
+}
+
 void node_log_step(struct node_log *log, const struct gossip_node *node, uint64_t now_ns) {
     log_table_full(log, node, now_ns);
     log_ring_refused(log, node);
@@ -224,6 +240,7 @@ void node_log_step(struct node_log *log, const struct gossip_node *node, uint64_
     log_eviction_undone(log, node, now_ns);
     log_dispute(log, node, now_ns);
     log_merge(log, node, now_ns);
+    log_refused_release(log, node, now_ns);
     log_self_unreachable(log, node, now_ns);
 }
 
@@ -293,11 +310,11 @@ void node_log_detector_message(struct node_log *log, const struct gossip_node *n
 
 /* Logs how each seed has failed, and what to do about it. */
 static void log_seeds(const struct node_log *log, const struct gossip_node *node, bool is_refused) {
-    const char *reason = membership_join_reason(node->membership);
     const bool is_joined = counter_get(&node->counters.is_joined) != 0;
     char report[JOIN_REPORT_BYTES];
-    if (reason[0] != '\0') {
-        log_write(log->log, HENGE_LOG_ERROR, "%s: join refused: %s", log->config->name, reason);
+    if (membership_join_reason(node->membership, report, sizeof(report)) > 0) {
+        log_write(log->log, HENGE_LOG_ERROR, "%s: join refused: %s", log->config->name, report);
+        return;
     }
     for (uint32_t i = 0; membership_join_report(node->membership, i, report, sizeof(report)); i++) {
         log_write(log->log, is_refused ? HENGE_LOG_ERROR : HENGE_LOG_WARN, "%s: %s: %s",

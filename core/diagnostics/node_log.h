@@ -21,8 +21,8 @@ struct node_log {
     uint64_t members_refused;
     uint64_t ring_conflicts, name_disputes;
     uint64_t evicted_generation;
-    uint32_t merges;
-    struct log_pace merge;
+    uint32_t merges, refusals;
+    struct log_pace merge, refusal;
     bool is_ring_refused;
     bool is_silent;
     bool is_unreachable;    /* this node */

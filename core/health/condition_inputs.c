@@ -56,6 +56,7 @@ void condition_inputs_configure(struct henge_node *node, const struct henge_conf
 
 static void count_troubles(struct condition_inputs *inputs, const struct record *record,
                            uint32_t delta) {
+    inputs->unsupported += record_is_supported(record) ? 0 : delta;
     if (record_health_marks(record) == 0) {
         return;
     }

@@ -8,6 +8,7 @@
 #include "core/health/condition_paths.h"
 #include "core/health/condition_epochs.h"
 #include "core/health/condition_readers.h"
+#include "core/health/condition_releases.h"
 #include "core/health/condition_stops.h"
 #include "core/health/condition_transfers.h"
 #include "core/health/condition_view_file.h"

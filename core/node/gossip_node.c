@@ -57,6 +57,12 @@ static void on_conflict(void *context, uint32_t slot, const struct henge_address
     }
 }
 
+static void on_upgrade_refused(void *context) {
+    struct gossip_node *node = context;
+    node->is_silent = true;
+    detector_updates_generation_changed(&node->detector_updates);
+}
+
 static void on_firm_suspicion(void *context, uint32_t slot) {
     const struct gossip_node *node = context;
     live_status_set_firm(node->live_status, slot);
@@ -158,6 +164,7 @@ struct gossip_node *gossip_node_create(const struct gossip_node_settings *settin
                                            .on_contacted = gossip_detector_on_contacted,
                                            .on_generation = on_generation,
                                            .on_conflict = on_conflict,
+                                           .on_upgrade_refused = on_upgrade_refused,
                                            .on_verify = gossip_detector_on_verify,
                                            .on_firm_suspicion = on_firm_suspicion,
                                            .on_partitioned = on_partitioned,

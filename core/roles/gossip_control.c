@@ -343,7 +343,7 @@ static enum henge_status join_report(const struct control *control) {
     const struct membership *membership = control->node->gossip->membership;
     char *text = control->text_out;
     size_t capacity = control->text_bytes;
-    int used = snprintf(text, capacity, "%s", membership_join_reason(membership));
+    int used = membership_join_reason(membership, text, capacity);
     for (uint32_t i = 0; used >= 0 && (size_t)used + 1 < capacity; i++) {
         const size_t line = (size_t)used + (used > 0);
         if (!membership_join_report(membership, i, text + line, capacity - line)) {

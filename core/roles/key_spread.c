@@ -50,7 +50,7 @@ static const struct key_set *held(struct key_spread *spread) {
 
 static bool is_out(const struct henge_node *node) {
     return membership_member(node->gossip->membership, 0)->status == HENGE_LEFT ||
-           counter_get(&node->gossip->counters.has_name_conflict) != 0;
+           node->gossip->is_silent;
 }
 
 static bool is_exchanging(const struct key_spread *spread) {

@@ -380,8 +380,7 @@ static bool send_datagram(const struct role_loop *loop, const struct henge_node 
     const struct membership *membership = node->gossip->membership;
     const struct member *self = membership_member(membership, 0);
     const uint32_t slot = membership_find(membership, note->member);
-    if (slot == UINT32_MAX || self->status == HENGE_LEFT ||
-        counter_get(&node->gossip->counters.has_name_conflict) != 0) {
+    if (slot == UINT32_MAX || self->status == HENGE_LEFT || node->gossip->is_silent) {
         return true;
     }
     const struct packet_target target = {.address =

@@ -110,6 +110,8 @@ bool data_hex_read(const char *text, size_t count, uint8_t *bytes_out) {
 /* NAME.generation */
 
 static const char accepted_word[] = "accepted ";
+/* Changes with OLDEST_SUPPORTED_RELEASE, so that each member checks its cluster once more. */
+static const char release_line[] = "release 0.8\n";
 
 enum { GENERATION_TEXT_BYTES = 128 };
 
@@ -141,6 +143,7 @@ enum henge_status generation_file_read(const char *directory, const char *name,
         /* Unknown, so assume that a member has accepted it. */
         generations.accepted = generations.latest;
     }
+    generations.has_release = strstr(text, release_line) != NULL;
     *generations_out = generations;
     return HENGE_OK;
 }
@@ -149,8 +152,9 @@ enum henge_status generation_file_write(const char *directory, const char *name,
                                         const struct generations *generations) {
     const struct data_file file = {.directory = directory, .name = name, .suffix = "generation"};
     char text[GENERATION_TEXT_BYTES];
-    const int bytes = snprintf(text, sizeof(text), "%" PRIu64 "\n%s%" PRIu64 "\n",
-                               generations->latest, accepted_word, generations->accepted);
+    const int bytes = snprintf(text, sizeof(text), "%" PRIu64 "\n%s%" PRIu64 "\n%s",
+                               generations->latest, accepted_word, generations->accepted,
+                               generations->has_release ? release_line : "");
     return data_file_write(&file, text, (size_t)bytes);
 }
 

@@ -57,6 +57,7 @@ bool data_file_set_aside(const struct data_file *file);
  *
  *     1797617040123
  *     accepted 1797617040123
+ *     release 0.8
  *
  * A generation is the time at which a node started, in milliseconds since 1970. Members ignore a
  * process whose generation is not higher than its predecessor's, so this file protects a node that
@@ -65,10 +66,14 @@ bool data_file_set_aside(const struct data_file *file);
  * The first line is written before any member hears of the generation, and the second once a member
  * has accepted it. No member accepts a generation that is years ahead, and such a generation must
  * not constrain the processes that start after the clock is corrected. An older file may lack the
- * second line. */
+ * second line.
+ *
+ * The third line is written once the node has been a member with that release. Every release
+ * drops the lines that it does not know. */
 struct generations {
     uint64_t latest;   /* 0: the node has never started before */
     uint64_t accepted; /* the latest that a member has accepted; 0: none */
+    bool has_release;  /* the third line names this release */
 };
 enum henge_status generation_file_read(const char *directory, const char *name,
                                        struct generations *generations_out);

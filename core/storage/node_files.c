@@ -242,12 +242,22 @@ static void generation_put(struct node_files *files, struct failure *failure) {
     const struct henge_config *config = files->config;
     const struct generations *written = &files->generations_written;
     const bool is_new = files->generations.latest != written->latest ||
-                        files->generations.accepted != written->accepted;
+                        files->generations.accepted != written->accepted ||
+                        files->generations.has_release != written->has_release;
     if (is_new &&
         is_written("generation",
                    generation_file_write(config->data_dir, config->name, &files->generations),
                    failure)) {
         files->generations_written = files->generations;
+    }
+}
+
+/* This precedes the lists, so that a start that may still be refused never finds them converted. */
+static void release_put(struct node_files *files, const struct node_facts *facts,
+                        struct failure *failure) {
+    if (!facts->is_first_start && !files->generations.has_release) {
+        files->generations.has_release = true;
+        generation_put(files, failure);
     }
 }
 
@@ -382,9 +392,9 @@ void node_files_open(struct node_files *files, uint64_t wall_ms) {
         keys_take(files);
     }
     files->previous_generation = files->generations_written.latest;
-    files->generations =
-        (struct generations){.latest = generation_next(&files->generations_written, wall_ms),
-                             .accepted = files->generations_written.accepted};
+    files->is_first_start = !files->generations_written.has_release;
+    files->generations = files->generations_written;
+    files->generations.latest = generation_next(&files->generations_written, wall_ms);
     generation_log(files, wall_ms);
     generation_put(files, &failure);
     (void)round_end(files, &failure); /* the next write retries */
@@ -407,12 +417,17 @@ enum henge_status node_files_write(struct node_files *files, struct node_facts *
     struct failure failure = {.suffix = NULL};
     keys_put(files, &failure); /* immediately, because another member is waiting for it */
     const bool is_early = runtime_clock_now(files->clock) < files->write_after_ns && !is_last;
+    /* Earlier releases cannot read today's lists of owners and peers. */
+    const bool keeps_lists = facts->is_first_start && files->previous_generation != 0;
     /* State that determines ownership is not delayed either, unless the disk is failing. */
     if (!is_early || !files->is_failing) {
         tokens_put(files, &facts->tokens, &failure);
         placement_put(files, &facts->placement, &failure);
         installed_put(files, facts, &failure);
-        owners_put(files, facts, &failure);
+        if (!keeps_lists) {
+            release_put(files, facts, &failure);
+            owners_put(files, facts, &failure);
+        }
     }
     if (failure.suffix == NULL && is_early) {
         return files->is_failing ? HENGE_SYSTEM : HENGE_OK;
@@ -422,7 +437,9 @@ enum henge_status node_files_write(struct node_files *files, struct node_facts *
         files->generations.accepted = facts->generation;
     }
     generation_put(files, &failure);
-    peers_put(files, facts->peers, facts->peers_count, &failure);
+    if (!keeps_lists) {
+        peers_put(files, facts->peers, facts->peers_count, &failure);
+    }
     ring_put(files, &failure);
     return round_end(files, &failure);
 }

@@ -5,6 +5,9 @@
  * does, because that is a configuration error. An unusable file is logged and set aside. A failed
  * write is logged along with what is at risk, and the next node_files_write retries it.
  *
+ * A first start with this release may end in a withdrawal (release_check.h). Until that is decided,
+ * the files of an earlier process stay readable by the release that wrote them.
+ *
  * These functions block, and run on one application thread at a time. A writer takes `lock` before
  * it asks the node for its state, so that the latest state is written last. */
 #ifndef CORE_STORAGE_NODE_FILES_H
@@ -39,7 +42,8 @@ struct node_files {
     struct generations generations_written;
     /* The generation of the previous process, or 0. Constant after startup. */
     uint64_t previous_generation;
-    bool is_unused; /* no earlier process has left any file. Constant after startup. */
+    bool is_unused;      /* no earlier process has left any file. Constant after startup. */
+    bool is_first_start; /* with this release. Constant after startup. */
     struct ring_settings ring_written;
     struct tokens tokens;
     struct saved_placement placement;
@@ -58,7 +62,8 @@ struct node_files {
 /* A snapshot of the node's state. */
 struct node_facts {
     uint64_t generation;
-    bool is_accepted; /* it has joined, or others have joined it */
+    bool is_accepted;    /* it has joined, or others have joined it */
+    bool is_first_start; /* membership_is_first_start */
     struct tokens tokens;
     struct saved_placement placement; /* written only if it exists */
     uint32_t weight;

@@ -27,7 +27,7 @@ extern "C" {
 
 /* If several reasons apply, the first one in this order is reported. */
 enum henge_stop_result {
-    HENGE_STOP_STALE_VIEW = 0, /* this node's epoch or view may be outdated */
+    HENGE_STOP_STALE_VIEW = 0, /* this node's view may be outdated, or a member is too old */
     HENGE_STOP_NO_QUORUM,      /* some keys would lack a majority of healthy owners */
     HENGE_STOP_STORE_UNUSABLE, /* no coordinator can record a failover now */
     HENGE_STOP_NO_COORDINATOR, /* all coordinators that are known to work would stop */

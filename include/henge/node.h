@@ -62,7 +62,8 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_check(struct henge_ru
  *                  is released, if the memory for views is used up: see henge_view_pin).
  *   HENGE_INVALID  There are no seeds, more than HENGE_SEEDS_MAX, or a malformed one. No attempt
  *                  was made.
- *   HENGE_REFUSED  All seeds rejected the node.
+ *   HENGE_REFUSED  All seeds rejected the node, or it has found a member whose release is too old,
+ *                  and has withdrawn (the condition upgrade_refused).
  *   HENGE_TIMEOUT  No seed accepted the node in time, but not all rejected it. The node keeps
  *                  retrying in the background, about once a second, and HENGE_JOIN_ENDED fires when
  *                  it succeeds. The log and henge_node_join_report show each seed's response.

@@ -243,6 +243,10 @@ const struct side_history *owners_side_history(const struct owners *owners) {
     return &owners->side.history;
 }
 
+bool owners_are_informed(const struct owners *owners) {
+    return owners->phase == PHASE_INFORMED;
+}
+
 bool owners_are_settling(const struct owners *owners) {
     return majority_is_settling(owners);
 }

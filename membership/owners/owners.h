@@ -92,6 +92,8 @@ bool owners_have_role_majority(const struct owners *owners);
  * count as suspects. */
 struct head_count owners_head_count(const struct owners *owners);
 const struct side_history *owners_side_history(const struct owners *owners);
+/* True if this node has merged the list of its cluster, or has found that there is none. */
+bool owners_are_informed(const struct owners *owners);
 /* True while this node is catching up, after it has met its cluster or been absent. */
 bool owners_are_settling(const struct owners *owners);
 /* True if the cluster has had time to remove an owner since then. */

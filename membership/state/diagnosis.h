@@ -5,6 +5,7 @@
 #define MEMBERSHIP_STATE_DIAGNOSIS_H
 
 #include "henge/address.h"
+#include "membership/state/record_marks.h"
 #include "membership/state/settings.h"
 
 enum udp_fault {
@@ -50,6 +51,17 @@ struct cluster_merge {
     struct henge_address via;
     uint32_t own_members;
     uint32_t other_members; /* a lower bound */
+};
+
+enum { REFUSALS_KEPT = 16 };
+
+/* The processes whose JOIN this node has refused because of their release (release_check.h). */
+struct refusals {
+    uint32_t count;
+    char name[HENGE_NAME_BYTES], release[RELEASE_TEXT_BYTES]; /* of the last one */
+    struct refused_process {
+        uint64_t name_hash, generation;
+    } latest[REFUSALS_KEPT]; /* circular */
 };
 
 #endif

@@ -109,7 +109,7 @@ struct node_state {
     uint64_t wall_ns;       /* the time at which settings.wall_ms was read */
     uint64_t forget_ns;     /* when the next pass of forgetting.h is due */
     uint64_t name_hash;     /* of this node */
-    bool has_yielded;       /* this node has lost its name to another process, and stays silent */
+    bool has_withdrawn;     /* it stays silent for good: name_conflict.h, release_check.h */
     bool is_overloaded;     /* membership_overloaded */
     bool withholds_ages;    /* its times of death are unconfirmed: death_times.h */
     bool is_udp_blocked;    /* REPORT_UDP_BLOCKED */
@@ -151,10 +151,10 @@ static inline const struct member *member_own(const struct node_state *state) {
     return &state->table.own;
 }
 
-/* True if this node participates in its cluster. False after a leave, an eviction, or the loss of
- * its name. */
+/* True if this node participates in its cluster. False after a leave, an eviction, or a
+ * withdrawal. */
 static inline bool node_state_is_active(const struct node_state *state) {
-    return member_own(state)->status != HENGE_LEFT && !state->has_yielded;
+    return member_own(state)->status != HENGE_LEFT && !state->has_withdrawn;
 }
 
 /* True if the storage policy decides who is in the ring (dead_owners.h). */

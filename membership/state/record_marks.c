@@ -1,6 +1,7 @@
 /* membership/state/record_marks.c - see record_marks.h. */
 #include "membership/state/record_marks.h"
 #include "base/hash.h"
+#include <stdio.h>
 
 enum { RANDOM_BYTES = 7, CHECKED_BYTES = 12 };
 
@@ -27,6 +28,24 @@ bool boot_id_version(const uint8_t boot_id[RECORD_BOOT_BYTES], struct henge_vers
     }
     *version_out = version;
     return true;
+}
+
+/* That feature is the last one that OLDEST_SUPPORTED_RELEASE has added. */
+bool boot_id_is_supported(const uint8_t boot_id[RECORD_BOOT_BYTES]) {
+    struct henge_version version;
+    return boot_id_version(boot_id, &version) &&
+           (version.features & HENGE_FEATURE_OWNER_DIGEST) != 0;
+}
+
+void boot_id_release_text(const uint8_t boot_id[RECORD_BOOT_BYTES],
+                          char text_out[RELEASE_TEXT_BYTES]) {
+    struct henge_version version;
+    if (boot_id_version(boot_id, &version)) {
+        (void)snprintf(text_out, RELEASE_TEXT_BYTES, "henge %u.%u.%u", version.major, version.minor,
+                       version.patch);
+    } else {
+        (void)snprintf(text_out, RELEASE_TEXT_BYTES, "henge 0.1");
+    }
 }
 
 uint32_t record_features(const struct record *record) {

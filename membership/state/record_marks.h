@@ -33,6 +33,23 @@ void boot_id_mark(uint8_t boot_id[RECORD_BOOT_BYTES], const struct henge_version
 /* Returns false if the boot ID has no version. */
 bool boot_id_version(const uint8_t boot_id[RECORD_BOOT_BYTES], struct henge_version *version_out);
 
+/* The oldest release that may run in one cluster with this one, and the step for an older one. */
+#define OLDEST_SUPPORTED_RELEASE "0.7.0"
+#define UPGRADE_STEP                                                                               \
+    "upgrade to " OLDEST_SUPPORTED_RELEASE " first, or stop the whole cluster and "                \
+    "upgrade all members together"
+
+enum { RELEASE_TEXT_BYTES = 24 };
+
+bool boot_id_is_supported(const uint8_t boot_id[RECORD_BOOT_BYTES]);
+/* Writes what such a process runs, such as "henge 0.6.0". */
+void boot_id_release_text(const uint8_t boot_id[RECORD_BOOT_BYTES],
+                          char text_out[RELEASE_TEXT_BYTES]);
+
+static inline bool record_is_supported(const struct record *record) {
+    return boot_id_is_supported(record_boot_id(record));
+}
+
 /* Returns 0 for a member that advertises none. */
 uint32_t record_features(const struct record *record);
 uint32_t record_health_marks(const struct record *record);

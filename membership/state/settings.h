@@ -81,6 +81,7 @@ struct membership_settings {
      * them. Read only by membership_create. */
     const struct former_peer *former;
     uint32_t former_count;
+    bool is_first_start; /* with this release: release_check.h */
     /* The node is JOINING until its owner has chosen its tokens (membership_is_choosing_tokens). */
     bool chooses_tokens_first;
     /* The node uses token choices, and takes over its predecessor's (resumption.h). */
@@ -143,6 +144,8 @@ struct membership_observer {
      * May be NULL. */
     void (*on_conflict)(void *context, uint32_t slot, const struct henge_address *other,
                         uint64_t other_generation);
+    /* This node has found a member of an unsupported release, and stays silent. May be NULL. */
+    void (*on_upgrade_refused)(void *context);
     /* Delivers each broadcast once, including this node's own. May be NULL. */
     void (*on_broadcast)(void *context, const struct broadcast_message *message);
     /* A newer ring, installed on this node or another, is about to be adopted. Any result but

@@ -88,9 +88,10 @@ bool wire_join_get(struct bytes_reader *reader, struct wire_join *join_out);
  * The "held" fields describe what the seed knew under the joiner's name, and are 0 if nothing. */
 enum join_result {
     JOIN_ACCEPTED = 0,
-    JOIN_REFUSED_RING, /* the ring parameters differ */
-    JOIN_REFUSED_FULL, /* the table is full, or the generation is too far ahead */
-    JOIN_BUSY          /* the seed is busy; the updates name other members to ask */
+    JOIN_REFUSED_RING,   /* the ring parameters differ */
+    JOIN_REFUSED_FULL,   /* the table is full, or the generation is too far ahead */
+    JOIN_BUSY,           /* the seed is busy; the updates name other members to ask */
+    JOIN_REFUSED_RELEASE /* the joiner's release is not supported: release_check.h */
 };
 /* A tombstone counts as HELD_OTHER_BOOT. */
 enum held_kind { HELD_NOTHING = 0, HELD_OTHER_BOOT, HELD_SAME_BOOT };

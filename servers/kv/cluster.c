@@ -258,6 +258,9 @@ void cluster_changed(struct cluster *cluster) {
     if (henge_stats_get(cluster->node, &stats) == HENGE_OK && stats.has_name_conflict != 0) {
         cluster->is_over = cluster->has_failed = true;
         cluster->failure = HENGE_CONFLICT;
+    } else if (henge_condition_is_active(cluster->node, "upgrade_refused")) {
+        cluster->is_over = cluster->has_failed = true;
+        cluster->failure = HENGE_REFUSED;
     }
 }
 
@@ -312,7 +315,9 @@ bool cluster_open(struct cluster *cluster, const struct henge_config *config) {
         henge_messenger_create(cluster->node, &limits, &cluster->messenger) != HENGE_OK ||
         (gossips && !open_transfers(cluster, reason)) ||
         (has_topology && !managed_open(cluster, config, reason)) ||
-        henge_events_subscribe(cluster->node, 1 << HENGE_NAME_CONFLICT | 1 << HENGE_EPOCH_CHANGED,
+        henge_events_subscribe(cluster->node,
+                               1 << HENGE_NAME_CONFLICT | 1 << HENGE_EPOCH_CHANGED |
+                                   1 << HENGE_CONDITIONS_CHANGED,
                                EVENTS_KEPT, &cluster->events) != HENGE_OK ||
         getentropy(&cluster->writer, sizeof(cluster->writer)) != 0) {
         server_log(HENGE_LOG_ERROR, "cannot start: %s%s",

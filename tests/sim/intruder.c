@@ -2,6 +2,8 @@
 #include "tests/sim/intruder.h"
 #include "base/hash.h"
 #include "base/random.h"
+#include "core/node/own_record.h"
+#include "membership/state/record_marks.h"
 #include "membership/wire/wire.h"
 #include <string.h>
 
@@ -83,6 +85,7 @@ void intruder_joins(struct sim *sim, uint32_t host) {
                                    .ring_state = HENGE_RING_ACTIVE,
                                    .boot_id = {1}};
     fields.address.port = (uint16_t)(fields.address.port + 1);
+    boot_id_mark(fields.boot_id, &own_version);
     struct bytes_writer record = bytes_writer_of(encoded, sizeof(encoded));
     record_encode(&record, &fields);
     struct wire_join join = {.ring_parameters = OTHER_PARAMETERS, .request_id = 1};

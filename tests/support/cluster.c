@@ -5,6 +5,7 @@
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
 #include "membership/state/precedence.h"
+#include "membership/state/record_marks.h"
 #include "membership/state/suspicion.h"
 #include "membership/wire/message.h"
 #include "tests/support/cluster_network.h"
@@ -171,6 +172,7 @@ void cluster_start(struct cluster *cluster, uint32_t number, uint64_t generation
     ASSERT(node->membership == NULL);
     uint64_t boot[2] = {random_u64(&cluster->random), ++cluster->starts};
     memcpy(node->boot_id, boot, sizeof boot);
+    boot_id_mark(node->boot_id, &(struct henge_version){.features = HENGE_FEATURE_OWNER_DIGEST});
     memset(node->views, 0, sizeof node->views);
     struct membership_settings settings = cluster->settings;
     const struct record_fields fields = fields_of(node, generation_floor);

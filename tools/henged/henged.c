@@ -91,6 +91,9 @@ static int loop(struct own_node *own, int signal_fd) {
                 henge_node_name(own->node));
             return admin->options->conflict_exit_code;
         }
+        if (henge_condition_is_active(own->node, "upgrade_refused")) {
+            return DAEMON_EXIT_FAILURE; /* the log has its cause and remedy */
+        }
         watchdog_check(&watchdog, own->node, clock_ms());
         if (checks_due_ms != admin->checks_due_ms) { /* shares the interface's wakeups */
             checks_due_ms = admin->checks_due_ms;

@@ -5,12 +5,12 @@
 #include "membership/state/forgetting.h"
 #include "membership/state/merge.h"
 #include "membership/state/node_state.h"
+#include "membership/state/record_marks.h"
 #include <string.h>
 
 void join_init(struct join *join, struct memory *memory) {
     *join = (struct join){.seeds = {.memory = memory},
                           .state = JOIN_IDLE,
-                          .reason = "",
                           .joiners = token_bucket_of(JOINS_PER_S, JOINS_BURST)};
 }
 
@@ -20,7 +20,6 @@ void join_begin(struct join *join, const struct node_state *state) {
         join->had_members = state->table.live_count > 0;
     }
     join->state = JOIN_IN_PROGRESS;
-    join->reason = "";
     join->seeds_only_ns = 0;
     join->request_id++;
     join->retry_ns = 0;
@@ -114,7 +113,6 @@ void join_retry(struct join *join, struct node_state *state) {
 void join_done(struct join *join) {
     join->state = JOIN_DONE;
     join->seeds.failed_count = 0;
-    join->reason = "";
 }
 
 void join_pull_over(struct join *join, struct node_state *state, bool is_complete) {
@@ -293,7 +291,9 @@ static void decide(struct join *join, struct node_state *state, bool can_stream,
     const struct member *own = member_own(state);
     const bool has_left = own->status == HENGE_LEFT;
     struct wire_join_reply *reply = &request->reply;
-    if (ring_parameters != state->settings.ring_parameters && !MUTANT(LABEL_IGNORED)) {
+    if (!boot_id_is_supported(request->fields.boot_id)) {
+        reply->result = JOIN_REFUSED_RELEASE;
+    } else if (ring_parameters != state->settings.ring_parameters && !MUTANT(LABEL_IGNORED)) {
         reply->result = JOIN_REFUSED_RING;
     } else if (request->joiner.name_hash == state->name_hash && !has_left) {
         /* The joiner is another process with this node's name. It learns that from the reply, and

@@ -22,8 +22,7 @@ struct join {
     struct seeds seeds;
     struct join_progress progress;
     enum membership_join_state state;
-    bool had_members;   /* the node was in a cluster when this join started */
-    const char *reason; /* why the join was rejected, if not by a seed; otherwise "" */
+    bool had_members;                 /* the node was in a cluster when this join started */
     struct henge_address pulled_from; /* the member that is sending the table */
     /* A pull has failed since the last round, so the next round tries other seeds first. */
     bool has_pull_failed;

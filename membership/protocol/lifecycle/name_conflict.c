@@ -41,7 +41,7 @@ struct wire_claim name_conflict_claim(const struct name_conflict *conflict,
         claim.flags |= CLAIM_IS_SUCCESSOR;
         claim.seniority = mirrored(conflict->succession.term);
     }
-    if (state->has_yielded) {
+    if (state->has_withdrawn) {
         claim.flags |= CLAIM_HAS_YIELDED;
     }
     memcpy(claim.boot_id, record_boot_id(member_own(state)->record), RECORD_BOOT_BYTES);
@@ -182,7 +182,7 @@ struct conflict_outcome name_conflict_query_receive(struct name_conflict *confli
         return keep_name(conflict, conflict->reported_generation);
     }
     /* A process that has lost its name does not claim it to other members. */
-    if (state->has_yielded && !is_name_conflict) {
+    if (state->has_withdrawn && !is_name_conflict) {
         return no_outcome;
     }
     answer(conflict, state, incoming, query.nonce);

@@ -102,6 +102,11 @@ static void check_conflicts(struct henge_replica *replica) {
                        "the two a unique name and an empty data directory; then restart",
                        henge_node_name(replica->node));
         replica_end(replica, HENGE_CONFLICT);
+    } else if (henge_condition_is_active(replica->node, "upgrade_refused")) {
+        (void)snprintf(replica->reason, sizeof(replica->reason),
+                       "another member runs a release that is too old; the log names it, and "
+                       "says how to upgrade");
+        replica_end(replica, HENGE_REFUSED);
     } else if (atomic_load_explicit(&replica->is_outdated, memory_order_relaxed)) {
         (void)snprintf(
             replica->reason, sizeof(replica->reason),

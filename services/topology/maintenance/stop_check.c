@@ -177,6 +177,7 @@ enum henge_status stop_check_run(struct henge_topology *topology,
         const char *failing = members_report(&set, query, report);
         report->epoch = topology->record->epoch;
         report->result = evaluate(topology, &set, report, failing, reason);
+        stop_result_check_releases(topology->view, query, report, reason);
     }
     stop_set_release(&set);
     return status;

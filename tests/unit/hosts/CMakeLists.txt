@@ -67,6 +67,9 @@ henge_unit_test(test_succession TIER ci
 henge_unit_test(test_majority TIER ci
     SOURCES test_majority.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
+henge_unit_test(test_releases TIER ci
+    SOURCES operator.c test_releases.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
+    LINK messenger simulation transfers)
 set(owner_list_tests operator.c test_forgetting.c test_new_lists.c test_owner_lists.c
     test_removals.c test_saved_lists.c test_substitutes.c)
 henge_unit_test(test_owner_lists TIER ci

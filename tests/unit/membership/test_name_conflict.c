@@ -82,7 +82,9 @@ Test(name_conflict, a_newcomer_gets_told_why_its_join_failed) {
     cluster_run(cluster, NS_PER_S);
     const struct membership *loser = cluster->nodes[20].membership;
     cr_assert_eq(membership_join_state(loser), JOIN_REFUSED);
-    cr_assert_str_eq(membership_join_reason(loser), "another live process is using this name");
+    char reason[HENGE_REASON_BYTES];
+    (void)membership_join_reason(loser, reason, sizeof(reason));
+    cr_assert_str_eq(reason, "another live process is using this name");
     cluster_destroy(cluster);
 }
 

@@ -112,15 +112,15 @@ Test(generation_file, a_generation_is_above_accepted_ones_and_ignores_a_clock_th
         struct generations before;
         uint64_t clock, next;
     } cases[] = {
-        {{0, 0}, now, now},
-        {{now - day, now - day}, now, now},
-        {{now, now}, now, now + 1},
-        {{now + day, now - day}, now, now + day + 1},      /* the clock was set back a day, */
-        {{now, now - day}, now - 40 * year, now + 1},      /* or to 1987 */
-        {{now + 2 * year, now - day}, now, now},           /* it was two years ahead, */
-        {{now + 2 * year, 0}, now, now},                   /* in the first life, too */
-        {{now + 2 * year, now + day}, now, now + day + 1}, /* and is a little slow now */
-        {{now + 2 * year, now + 2 * year}, now, now + 2 * year + 1}, /* for all members */
+        {{0, 0, true}, now, now},
+        {{now - day, now - day, true}, now, now},
+        {{now, now, true}, now, now + 1},
+        {{now + day, now - day, true}, now, now + day + 1},      /* the clock was set back a day, */
+        {{now, now - day, true}, now - 40 * year, now + 1},      /* or to 1987 */
+        {{now + 2 * year, now - day, true}, now, now},           /* it was two years ahead, */
+        {{now + 2 * year, 0, true}, now, now},                   /* in the first life, too */
+        {{now + 2 * year, now + day, true}, now, now + day + 1}, /* and is a little slow now */
+        {{now + 2 * year, now + 2 * year, true}, now, now + 2 * year + 1}, /* for all members */
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         cr_expect_eq(generation_next(&cases[i].before, cases[i].clock), cases[i].next, "%zu", i);

@@ -1,0 +1,177 @@
+/* Members whose release is too old to run with this one (release_check.h), in simulated time. */
+#include "core/runtime/runtime_internal.h"
+#include "henge/maintenance.h"
+#include "membership/membership_internal.h"
+#include "tests/unit/hosts/operator.h"
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <unistd.h>
+
+enum { OLD = 5, FILE_BYTES = 1 << 14 };
+
+TestSuite(releases, .init = operator_begin, .fini = operator_end, .timeout = 60);
+
+/* The host runs today's code, but advertises what 0.6.0 does. */
+static void start_old(void) {
+    const struct henge_version old = {.minor = 6, .features = HENGE_FEATURE_OWNER_DIGEST - 1};
+    configure(HOST(OLD), "data_dir", "");
+    cr_assert_eq(host_start(OLD), HENGE_OK);
+    struct membership *membership = hosts[OLD].node->gossip->membership;
+    struct node_state *state = &membership->state;
+    const struct liveness liveness = member_liveness(member_own(state));
+    struct record_fields fields;
+    record_fields_of(member_own(state)->record, &fields);
+    boot_id_mark(fields.boot_id, &old);
+    merge_self(state, &liveness, record_store_get(state->store, &fields));
+}
+
+/* As if it had come through a seed of 0.7.0. */
+static void let_old_member_in(void) {
+    start_old();
+    join(0, OLD);
+    settle();
+}
+
+static bool has(int host, const char *condition) {
+    return henge_condition_is_active(hosts[host].node, condition);
+}
+
+static void read_file(int host, const char *suffix, char text_out[FILE_BYTES]) {
+    FILE *file = fopen(path_of(host, suffix), "r");
+    cr_assert_not_null(file, "%s", suffix);
+    text_out[fread(text_out, 1, FILE_BYTES - 1, file)] = '\0';
+    fclose(file);
+}
+
+/* Makes the data_dir of a stopped host one that this release has never used. */
+static void remove_release_line(int host) {
+    char text[FILE_BYTES];
+    read_file(host, "generation", text);
+    cr_assert_not_null(strstr(text, "release"));
+    cr_assert_eq(truncate(path_of(host, "generation"), strstr(text, "release") - text), 0);
+}
+
+Test(releases, a_seed_refuses_an_older_member_however_long_it_tries) {
+    form(HOSTS(0, 2));
+    start_old();
+    cr_assert_eq(host_join(OLD, 0, HOSTS_WAIT_MS), HENGE_REFUSED);
+    cr_assert(has_logged(0, "h5 cannot join, because it runs henge 0.6.0"));
+    cr_assert(has_logged(0, "upgrade to 0.7.0 first, or stop the whole cluster"));
+    run(5 * MINUTE);
+    cr_assert_eq(ring_on(0), HOSTS(0, 2));
+    cr_assert_eq(ring_on(OLD), HOST(OLD));
+    host_stop(OLD);
+    start(HOST(OLD), 0);
+    settle();
+    cr_assert_eq(ring_on(1), running());
+}
+
+Test(releases, a_new_member_withdraws_from_a_cluster_with_an_older_one) {
+    char report[HENGE_REASON_BYTES];
+    use_data_dirs();
+    form(HOSTS(0, 2));
+    let_old_member_in();
+    cr_assert_eq(host_start(3), HENGE_OK);
+    cr_assert_eq(host_join(3, 1, HOSTS_WAIT_MS), HENGE_REFUSED);
+    cr_assert_eq(henge_node_join_report(hosts[3].node, report, sizeof(report)), HENGE_OK);
+    cr_assert_not_null(strstr(report, "h5 runs henge 0.6.0"));
+    cr_assert_not_null(strstr(report, "upgrade to 0.7.0 first, or stop the whole cluster"));
+    settle();
+    cr_assert(has(3, "upgrade_refused"));
+    cr_assert_not(has_logged(3, "name"));
+    cr_assert_eq(down_on(0), HOST(3));
+    cr_assert_eq(host_join(3, 1, HOSTS_WAIT_MS), HENGE_REFUSED);
+}
+
+Test(releases, a_refused_upgrade_changes_no_list_and_gives_up_no_place) {
+    static char owners[2][FILE_BYTES], peers[2][FILE_BYTES];
+    use_data_dirs();
+    configure(~0U, "ring.policy", "storage");
+    form(HOSTS(0, 2));
+    crash(HOST(2));
+    remove_release_line(2);
+    let_old_member_in();
+    read_file(2, "owners", owners[0]);
+    read_file(2, "peers", peers[0]);
+    /* The second attempt has no seed, and finds the cluster through its saved peers. */
+    for (int attempt = 0; attempt < 2; attempt++) {
+        cr_assert_eq(host_start(2), HENGE_OK);
+        cr_assert_eq(henge_node_maintain(hosts[2].node), HENGE_OK);
+        cr_assert(attempt == 1 || host_join(2, 0, HOSTS_WAIT_MS) == HENGE_REFUSED);
+        settle();
+        cr_assert(has(2, "upgrade_refused"), "attempt %d", attempt);
+        (void)!henge_node_leave(hosts[2].node, 1000);
+        host_stop(2);
+        read_file(2, "owners", owners[1]);
+        read_file(2, "peers", peers[1]);
+        cr_assert_str_eq(owners[0], owners[1]);
+        cr_assert_str_eq(peers[0], peers[1]);
+        cr_assert_eq(ring_on(0), HOSTS(0, 2) | HOST(OLD));
+    }
+}
+
+Test(releases, a_dead_older_member_stays_an_owner_and_refuses_no_upgrade) {
+    use_data_dirs();
+    form(HOSTS(0, 2));
+    let_old_member_in();
+    crash(HOST(2) | HOST(OLD));
+    remove_release_line(2);
+    settle();
+    restart(HOST(2), 0);
+    settle();
+    expect_missing(running(), HOST(OLD));
+    cr_assert_not(has(2, "members_unsupported"));
+}
+
+static void restart_next_to_an_older_member(void) {
+    form(HOSTS(0, 2));
+    let_old_member_in();
+    for (int host = 0; host <= 2; host++) {
+        crash(HOST(host));
+        restart(HOST(host), host == 1 ? OLD : 1);
+        settle();
+    }
+    for (int host = 0; host <= 2; host++) {
+        cr_assert(has(host, "members_unsupported"), "h%d", host);
+        cr_assert_eq(ring_on(host), running());
+    }
+}
+
+Test(releases, an_older_member_that_has_arrived_prevents_no_restart) {
+    use_data_dirs();
+    restart_next_to_an_older_member();
+}
+
+Test(releases, a_node_without_a_data_dir_never_withdraws) {
+    restart_next_to_an_older_member();
+}
+
+static enum henge_stop_result check_stop(const char *name, char reason[HENGE_REASON_BYTES]) {
+    const struct henge_stop_query query = {
+        .size_bytes = sizeof(query), .members = &name, .members_count = 1};
+    struct henge_stop_report report = {.size_bytes = sizeof(report)};
+    struct henge_stop_check *check;
+    enum henge_status status;
+    cr_assert_eq(henge_stop_check_create(hosts[0].node, &check), HENGE_OK);
+    while ((status = henge_stop_check_run(check, &query, &report, reason, HENGE_REASON_BYTES)) ==
+           HENGE_BUSY) {
+        run(100);
+    }
+    henge_stop_check_destroy(check);
+    cr_assert_eq(status, HENGE_OK);
+    return report.result;
+}
+
+Test(releases, only_the_older_member_may_stop_until_it_is_upgraded) {
+    char reason[HENGE_REASON_BYTES];
+    form(HOSTS(0, 3));
+    let_old_member_in();
+    cr_assert_neq(check_stop("h1", reason), HENGE_STOP_SAFE);
+    cr_assert_not_null(strstr(reason, "h5 runs henge 0.6.0"), "%s", reason);
+    cr_assert_eq(check_stop("h5", reason), HENGE_STOP_SAFE, "%s", reason);
+    crash(HOST(OLD));
+    start(HOST(OLD), 0);
+    settle();
+    cr_assert_eq(check_stop("h1", reason), HENGE_STOP_SAFE, "%s", reason);
+    cr_assert_not(has(0, "members_unsupported"));
+}
