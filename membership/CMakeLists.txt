@@ -13,7 +13,7 @@ henge_room(membership
         detector/send.c detector/timeouts.c
         owners/corrections.c owners/dead_records.c owners/expiry.c owners/list_changes.c
         owners/list_fetch.c owners/list_merge.c owners/list_pages.c owners/majority.c
-        owners/older_lists.c owners/own_side.c owners/owner_removals.c owners/owners.c
+        owners/own_side.c owners/owner_removals.c owners/owners.c
         owners/quorum_check.c owners/removal_plan.c owners/repair.c owners/replacements.c
         owners/saved_votes.c owners/saving.c owners/storage_policy.c owners/verify.c
         owners/versions.c
@@ -36,7 +36,7 @@ henge_room(membership
         protocol/liveness/refutation.c
         protocol/liveness/slow_reports.c protocol/liveness/stale_peer_check.c
         protocol/liveness/suspicion_check.c
-        protocol/partitions/absence.c protocol/partitions/older_peers.c
+        protocol/partitions/absence.c
         protocol/partitions/quiet_healing.c
         protocol/partitions/return_notice.c protocol/partitions/stale_reports.c
         protocol/placement/census.c protocol/placement/cluster_vote.c

@@ -418,7 +418,6 @@ static void dispatch(struct membership *membership, struct incoming_message *inc
     case MESSAGE_BROADCAST:
         broadcast_receive(&membership->broadcasts, state, incoming);
         return;
-    case MESSAGE_DEPARTURE_QUERY:
     case MESSAGE_OWNERS:
         owners_receive(membership->owners, incoming);
         return;

@@ -8,11 +8,6 @@
 #include "membership/membership_internal.h"
 #include <string.h>
 
-/* The payload version carries marks only with this feature (record_marks.h). */
-static bool has_marks(const struct membership *membership) {
-    return (record_features(member_own(&membership->state)->record) & HENGE_FEATURE_HEALTH) != 0;
-}
-
 void membership_own_fields(const struct membership *membership, struct record_fields *fields_out) {
     record_fields_of(member_own(&membership->state)->record, fields_out);
     fields_out->weight = membership->load_shedding.weight;
@@ -109,8 +104,7 @@ static struct record *record_with(struct membership *membership,
     const uint32_t marks = load_shedding_apply(&membership->load_shedding, &fields) |
                            (membership->slow_reports.is_found_slow ? MARK_FOUND_SLOW : 0U) |
                            (membership->is_not_serving ? MARK_NOT_SERVING : 0U);
-    fields.payload_version =
-        has_marks(membership) ? payload_version_marked(payload_version, marks) : payload_version;
+    fields.payload_version = payload_version_marked(payload_version, marks);
     return record_in_place(membership, &fields);
 }
 
@@ -205,7 +199,7 @@ static enum henge_status put_payload(struct membership *membership,
     if (refutation->reported_payload_version > version) {
         version = refutation->reported_payload_version;
     }
-    if (version >= VERSION_MAX - (has_marks(membership) ? MARKS_ALL : 0U)) {
+    if (version >= VERSION_MAX - MARKS_ALL) {
         if (!own_record_raise_generation(membership, member_generation(own))) {
             return HENGE_NO_MEMORY;
         }

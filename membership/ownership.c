@@ -30,8 +30,7 @@ bool ownership_create(struct membership *membership) {
                                      .apply = apply,
                                      .forget = forget,
                                      .seek = seek,
-                                     .pulls = &membership->anti_entropy.pulls,
-                                     .comparison = &membership->comparison};
+                                     .pulls = &membership->anti_entropy.pulls};
     membership->owners = owners_create(&membership->state, &host);
     return membership->owners != NULL;
 }

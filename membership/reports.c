@@ -217,8 +217,11 @@ bool membership_report(struct membership *membership, const struct detector_repo
         return true;
     case REPORT_PEER_SLOW:
         /* With a backlog, the reply may have been delayed in this node's own queue. */
-        return is_member && !membership->gossip.has_backlog &&
-               slow_reports_note(&membership->slow_reports, state, slot);
+        if (!is_member || membership->gossip.has_backlog) {
+            return false;
+        }
+        slow_reports_note(&membership->slow_reports, slot);
+        return true;
     case REPORT_PEER_STREAMED:
         membership->anti_entropy.streamed_slot = is_member ? slot : NO_SLOT;
         return true;

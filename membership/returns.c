@@ -2,7 +2,6 @@
  * that observe it and on the member itself. Connects absence.h, return_notice.h,
  * stale_reports.h, resumption.h, death_times.h, place.h and flap_damping.h. */
 #include "membership/membership_internal.h"
-#include "membership/protocol/partitions/older_peers.h"
 #include "membership/state/dissemination_bound.h"
 #include "membership/state/owner_list.h"
 #include "membership/state/suspicion.h"
@@ -61,7 +60,6 @@ static void notice_schedule(struct membership *membership, const struct member *
         .was_kept = was_kept(membership, member, dead_ns),
         .was_removed = transition->before.is_removed || follows_removal(state, member, transition),
         .had_majority = had_majority,
-        .quorum = (uint16_t)(owner_list_electorate_size(state->owners) / 2 + 1),
         .kind = is_refuted ? NOTICE_RETURNED : NOTICE_FOUND};
     return_notices_add(&membership->return_notices, state, &notice);
 }
@@ -128,7 +126,7 @@ void returns_react(struct membership *membership, uint32_t slot,
                          has_returned || is_from_other_side(membership, member, transition));
     if (has_returned) {
         owners_healed(membership->owners);
-        quiet_healing_returned(&membership->quiet_healing, state, slot, transition);
+        quiet_healing_returned(&membership->quiet_healing, state, transition);
     }
     if (may_be_forgotten(membership, slot, transition)) {
         apply_report(membership, &(struct death_report){.reporter = member->record->name_hash,
@@ -158,37 +156,19 @@ void returns_react(struct membership *membership, uint32_t slot,
 /* A DEAD does not state its sender's side. A notice that does follows when this node is back. */
 void returns_declared_dead(struct membership *membership, const struct update *death,
                            uint64_t sender) {
-    const struct node_state *state = &membership->state;
-    const struct pause *pause = &membership->pause;
-    const bool has_resumed =
-        pause->until_ns > absence_relevant_since(state, TIME_NEVER, state->now_ns);
-    struct death_report report = {.reporter = sender,
-                                  .is_of_majority = death->liveness.is_removed,
-                                  .versions = death->liveness.version + 1};
-    older_peers_complete_report(state, owners_head_count(membership->owners), death,
-                                has_resumed ? pause->until_ns - pause->from_ns : 0, &report);
+    const struct death_report report = {.reporter = sender,
+                                        .is_of_majority = death->liveness.is_removed,
+                                        .versions = death->liveness.version + 1};
     apply_report(membership, &report);
-}
-
-static bool is_from_majority(const struct membership *membership, const struct notice *notice,
-                             uint64_t sender) {
-    const struct node_state *state = &membership->state;
-    /* A member that has not heard of its eviction yet speaks for no majority. */
-    if (merge_held_update(state, sender, false).proof.kind == PROOF_EVICTED) {
-        return false;
-    }
-    if (!notice->states_majority) {
-        return older_peer_had_majority(state, owners_side_history(membership->owners), notice,
-                                       sender);
-    }
-    /* Even a claim that rests on a shorter list may be right, since owners may have left. */
-    return notice->had_majority;
 }
 
 static void receive_return_notice(struct membership *membership, const struct update *update,
                                   uint64_t sender) {
     const struct node_state *state = &membership->state;
-    const bool had_majority = is_from_majority(membership, &update->notice, sender);
+    /* Even a claim that rests on a shorter list may be right, since owners may have left. But a
+     * member that has not heard of its eviction yet speaks for no majority. */
+    const bool had_majority = update->notice.had_majority &&
+                              merge_held_update(state, sender, false).proof.kind != PROOF_EVICTED;
     struct death_report report;
     if (update->notice.kind == NOTICE_FOUND && update->notice.was_removed && had_majority &&
         node_state_is_active(state)) {

@@ -18,7 +18,6 @@ void admission_init(struct admission *admission, const struct henge_config *conf
                     const struct henge_address *address, struct memory *memory) {
     admission->run = seal_run_draw(config->verify_members != 0);
     admission->address_tag = seal_address_tag(address);
-    admission->is_strict = config->require_replay_protection != 0;
     const struct seal_run other = seal_run_draw(false);
     replay_window_init(&admission->window, memory, senders_max(config->members_max),
                        seal_run_towards(&other, address));
@@ -48,7 +47,7 @@ enum admission_result admission_check(struct admission *admission, const struct 
         return ADMISSION_ACCEPTED;
     }
     if (envelope->run == 0) {
-        return admission->is_strict ? ADMISSION_OLD_VERSION : ADMISSION_UNPROTECTED;
+        return ADMISSION_OLD_VERSION;
     }
     const bool is_unaddressed =
         envelope->receiver == 0 && envelope->channel == CHANNEL_GOSSIP && !is_frame;

@@ -24,7 +24,6 @@
 struct admission {
     struct seal_run run;
     uint32_t address_tag; /* of the advertised address */
-    bool is_strict;       /* require_replay_protection */
     struct replay_window window;
 };
 
@@ -50,11 +49,10 @@ uint64_t admission_bytes_max(uint32_t members_max);
 
 enum admission_result {
     ADMISSION_ACCEPTED = 0,
-    ADMISSION_UNPROTECTED, /* accepted, from a version without replay protection */
-    ADMISSION_CHALLENGE,   /* to be returned to its sender as a challenge */
-    ADMISSION_REPEAT,      /* a challenge: resend its message */
-    ADMISSION_LATE,     /* a challenge of an old packet, which only reveals the challenger's run */
-    ADMISSION_REPLAYED, /* this and the following results reject the packet */
+    ADMISSION_CHALLENGE, /* to be returned to its sender as a challenge */
+    ADMISSION_REPEAT,    /* a challenge: resend its message */
+    ADMISSION_LATE,      /* a challenge of an old packet, which only reveals the challenger's run */
+    ADMISSION_REPLAYED,  /* this and the following results reject the packet */
     ADMISSION_MISDIRECTED,
     ADMISSION_OLD_VERSION,
     ADMISSION_NO_MEMORY

@@ -104,8 +104,7 @@ static const struct setting settings[] = {
             "Disables encryption and authentication; required to run without a cluster key. "
             "Anyone who can reach the port can then modify the cluster."),
     SETTING("require_replay_protection", require_replay_protection, yes_no, "yes | no", ALWAYS(0),
-            "Rejects packets from versions that lack replay protection. Enable it once every "
-            "member is upgraded; older members can then no longer communicate with this node."),
+            "Has no effect, because replay protection is always required."),
     SETTING("rejoin_after_eviction", rejoin_after_eviction, yes_no, "yes | no", CHANGES(ALWAYS(0)),
             "A running node that is evicted rejoins automatically and logs who evicted it. "
             "Enable it so that no member can keep a healthy one out; to remove a node, you "

@@ -137,8 +137,8 @@
       REFUSED_HELP) \
     X(REFUSED, packets_refused_network, counter_get(&io->refused[SEAL_REFUSED_NETWORK]), \
       REFUSED_HELP) \
-    X(COUNTER, packets_unprotected, counter_get(&io->unprotected), \
-      "Packets accepted without replay protection.") \
+    X(COUNTER, packets_unprotected, 0, \
+      "Always 0, because packets without replay protection are rejected.") \
     X(COUNTER, packets_challenged, counter_get(&io->challenges), \
       "Packets without a recipient that were answered with a challenge.") \
     X(COUNTER, name_challenges, members.name_challenges, \

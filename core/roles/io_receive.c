@@ -52,9 +52,6 @@ static enum admission_result check_admission(struct io_role *role, struct henge_
     const enum admission_result result =
         admission_check(&node->admission, opened, is_frame, role->now_ns + role->sender.ahead_ns);
     switch (result) {
-    case ADMISSION_UNPROTECTED:
-        counter_add(&node->io.unprotected, 1);
-        break;
     case ADMISSION_CHALLENGE:
         counter_add(&node->io.challenges, 1);
         break;

@@ -154,7 +154,7 @@ static inline uint64_t runtime_backlog(const struct henge_runtime *runtime, uint
 /* Counted by the I/O thread. */
 struct io_node_counters {
     counter packets_received, packets_sent, bytes_received, bytes_sent;
-    counter refused[SEAL_REFUSAL_COUNT], misdirected, unprotected, challenges;
+    counter refused[SEAL_REFUSAL_COUNT], misdirected, challenges;
     counter dropped_quota, dropped_send, dropped_kernel, unknown_channel;
     counter streams_opened, streams_accepted, streams_failed;
 };

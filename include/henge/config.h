@@ -220,8 +220,8 @@ struct henge_config {
      * application. Requires CAP_SYS_NICE or RLIMIT_RTPRIO; a denial is logged. */
     uint32_t realtime_priority;
     uint32_t reserved; /* 0 */
-    /* require_replay_protection: yes | no (no). Rejects packets from versions that lack replay
-     * protection. Enable it once every member is upgraded. */
+    /* require_replay_protection: yes | no (no). Has no effect, because replay protection is
+     * always required. */
     uint32_t require_replay_protection;
     /* rejoin_after_eviction: yes | no (no). A running node that learns of its eviction rejoins as a
      * new generation and logs who evicted it. Only dead members then stay evicted. */

@@ -66,8 +66,8 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_set_health(struct hen
  *
  * The initial value is the setting health.serving. With health.stall_ms, the node also stops
  * serving while a watchdog (henge/watchdog.h) is stalled. Local routes change before the call
- * returns. Other nodes follow by gossip, unless they lack HENGE_FEATURE_SERVING (henge/versions.h),
- * so requests may still arrive. Setting the same value again sends nothing.
+ * returns. Other nodes follow by gossip, so requests may still arrive. Setting the same value
+ * again sends nothing.
  *
  * See henge/node.h for threading and for status codes. [may block, about a millisecond] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_set_serving(struct henge_node *node,
@@ -84,8 +84,8 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_set_serving(struct he
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_node_report_check(struct henge_node *node, bool has_passed, unsigned ttl_ms);
 
-/* The following functions read a view (henge/members.h). A member without HENGE_FEATURE_HEALTH
- * (henge/versions.h) is always HEALTHY and is never found slow. [wait-free] */
+/* The following functions read a view (henge/members.h).
+ * [wait-free] */
 
 /* Returns the health that the member advertises. */
 HENGE_PUBLIC enum henge_health henge_member_health(const struct henge_member *member);

@@ -32,8 +32,7 @@
  * - A joining node uses the membership-derived ring, with version 0, until it receives the
  *   installed one. This usually takes a few milliseconds.
  *
- * Members that lack HENGE_FEATURE_INSTALLED_RING (henge/versions.h) keep using the
- * membership-derived ring, so upgrade them first. See docs/ring.md for details. */
+ * See docs/ring.md for details. */
 #ifndef HENGE_INSTALLED_RING_H
 #define HENGE_INSTALLED_RING_H
 

@@ -113,8 +113,8 @@ struct henge_stats {
     uint64_t packets_refused_network;   /* source outside `networks`; not in packets_forged */
     /* Authenticated packets: */
     uint64_t packets_refused_replay;      /* a duplicate, or too old */
-    uint64_t packets_refused_old_version; /* rejected by require_replay_protection */
-    uint64_t packets_unprotected;         /* accepted from a version without replay protection */
+    uint64_t packets_refused_old_version; /* they lack replay protection */
+    uint64_t packets_unprotected;         /* always 0 */
     uint64_t packets_challenged; /* named no receiver (such as a JOIN), so was challenged */
     /* Members that are dead and have neither returned nor been evicted. Unlike members_dead, this
      * includes those that views no longer list. Exported as henge_members_dead. */

@@ -27,7 +27,7 @@ enum henge_feature {
     HENGE_FEATURE_BROADCAST = 1 << 0,         /* henge/messenger.h */
     HENGE_FEATURE_INSTALLED_RING = 1 << 1,    /* henge/installed_ring.h */
     HENGE_FEATURE_KEY_ROTATION = 1 << 2,      /* henge/keys.h */
-    HENGE_FEATURE_REPLAY_PROTECTION = 1 << 3, /* the setting require_replay_protection */
+    HENGE_FEATURE_REPLAY_PROTECTION = 1 << 3, /* its packets cannot be replayed */
     HENGE_FEATURE_HEALTH = 1 << 4,            /* henge/health.h */
     HENGE_FEATURE_HANDOFF = 1 << 5,  /* henge/transfers.h deletes only after a confirmed handoff */
     HENGE_FEATURE_TOPOLOGY = 1 << 6, /* follows a managed topology: henge/primary.h */

@@ -214,13 +214,10 @@ static void nonce_write(struct seal_sender *sender, const struct seal_envelope *
                         uint8_t *packet) {
     memcpy(packet + OFFSET_NONCE, sender->random, sizeof(sender->random));
     /* Increment before use, so that no later failure can cause nonce reuse. */
-    uint64_t counter = ++sender->counter & ~HAS_RUN;
-    if (envelope->run != 0) { /* the counter overwrites the upper half of the receiver's store */
-        store_u64(packet + OFFSET_RUN, envelope->run << 16 | envelope->run >> 48);
-        store_u64(packet + OFFSET_RECEIVER, envelope->receiver);
-        counter |= HAS_RUN;
-    }
-    store_u64(packet + OFFSET_COUNTER, counter);
+    const uint64_t counter = ++sender->counter | HAS_RUN;
+    store_u64(packet + OFFSET_RUN, envelope->run << 16 | envelope->run >> 48);
+    store_u64(packet + OFFSET_RECEIVER, envelope->receiver);
+    store_u64(packet + OFFSET_COUNTER, counter); /* over the upper half of the receiver's store */
 }
 
 size_t seal_close(const struct seal_keyring *keyring, struct seal_sender *sender,
@@ -339,7 +336,7 @@ const char *seal_refusal_text(enum seal_refusal refusal) {
             "they are duplicates or too old; the network is duplicating them, they are being "
             "replayed, or the sender was restored from a snapshot and its clock needs correcting",
         [SEAL_REFUSED_OLD_VERSION] =
-            "the sender's version of henge has no replay protection; upgrade it, or set require_replay_protection = no",
+            "the sender's version of henge has no replay protection; upgrade it",
         [SEAL_REFUSED_NETWORK] =
             "the address is outside the `networks` setting; add it if it belongs to a member",
     };

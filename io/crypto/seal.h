@@ -12,7 +12,7 @@
  *              private run, the other bytes depend on the destination
  *     24  u32  receiver: the tag of its run or of its address; 0 = unknown to the sender
  *     28  u64  bits 0..62: counter, which increases with each packet of the run
- *              bit 63: run and receiver are present; otherwise bytes 12..27 are all random
+ *              bit 63: always set; without it, the packet has neither run nor receiver
  *     36  ...  payload, encrypted
  *      n  16   tag
  *
@@ -119,7 +119,7 @@ struct seal_envelope {
     uint8_t channel;
     uint32_t receiver;
     uint64_t generation; /* of the destination */
-    uint64_t run;        /* 0 from releases without replay protection, which also omit `receiver` */
+    uint64_t run;        /* 0: the packet has no replay protection, and must be rejected */
 };
 
 /* Seals a packet in place, and returns its size. The payload must be at packet + SEAL_HEADER_BYTES,
@@ -148,7 +148,7 @@ enum seal_refusal {
     SEAL_REFUSED_KEY,         /* the sender has a different key */
     SEAL_REFUSED_TAG,         /* a different label, or corruption */
     SEAL_REFUSED_REPLAY,      /* authentic, but a duplicate or too old */
-    SEAL_REFUSED_OLD_VERSION, /* authentic, but without the required replay protection */
+    SEAL_REFUSED_OLD_VERSION, /* authentic, but without replay protection */
     SEAL_REFUSED_NETWORK,     /* not examined: the source is outside the configured networks */
     SEAL_REFUSAL_COUNT
 };

@@ -45,7 +45,7 @@ static void forged(struct stream_hub *hub, struct hub_stream *stream, enum seal_
 static bool admit(struct stream_hub *hub, struct hub_stream *stream, const struct buffer *buffer,
                   const struct seal_opened *opened) {
     const struct seal_envelope *envelope = &opened->envelope;
-    if (!stream->is_server && envelope->run != 0) {
+    if (!stream->is_server) {
         const bool is_answer =
             envelope->run == stream->envelope.run && envelope->receiver == stream->request_counter;
         if (!is_answer) {

@@ -41,9 +41,8 @@ enum outcome {
     OUTCOME_FAILED,
     OUTCOME_RETRIED, /* this and the following ones have lost a ping */
     OUTCOME_STREAMED,
-    OUTCOME_SUSPECT,       /* streamed, by a peer that suspects this node */
-    OUTCOME_PRESUMED_DEAD, /* streamed, by a peer that may have forgotten this node */
-    OUTCOME_DEAD           /* streamed, by a peer that considers this node dead */
+    OUTCOME_SUSPECT, /* streamed, by a peer that suspects this node */
+    OUTCOME_DEAD     /* streamed, by a peer that considers this node dead */
 };
 
 /* The peer has answered only over a stream, and does not consider this node ALIVE. */
@@ -118,8 +117,7 @@ static bool is_from_outside(const struct detector *detector, const struct incomi
     bool has_rejected = false, was_prompt = false;
     for (uint32_t i = 0; i < LINK_SAMPLES; i++) {
         const struct link_sample *sample = &detector->link.samples[i];
-        has_rejected |= sample->slot == slot && is_rejection(sample->outcome) &&
-                        sample->outcome != OUTCOME_PRESUMED_DEAD;
+        has_rejected |= sample->slot == slot && is_rejection(sample->outcome);
         was_prompt |= sample->slot == slot && sample->outcome == OUTCOME_PROMPT;
     }
     return has_rejected && !was_prompt;
@@ -175,11 +173,6 @@ static enum outcome outcome_of(const struct detector *detector, const struct pro
     }
     if ((link->replies & (REPLY_SUSPECT | REPLY_DEAD)) != 0) {
         return (link->replies & REPLY_DEAD) != 0 ? OUTCOME_DEAD : OUTCOME_SUSPECT;
-    }
-    /* Releases up to 0.6 stop reporting a death once they have forgotten the member. It stands
-     * until it is refuted. */
-    if ((link->replies & REPLY_STREAM) != 0 && link->is_shut_out) {
-        return OUTCOME_PRESUMED_DEAD;
     }
     if (link->replies == REPLY_FORWARDED &&
         is_path_in_doubt(&detector->paths, probe->target.slot)) {

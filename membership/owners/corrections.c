@@ -1,7 +1,6 @@
 /* corrections.c - see corrections.h. */
 #include "membership/owners/corrections.h"
 #include "membership/state/merge.h"
-#include "membership/state/record_marks.h"
 #include "membership/wire/owners_wire.h"
 
 static void send_departures(struct node_state *state, const struct incoming_message *incoming,
@@ -22,11 +21,6 @@ static void send_departures(struct node_state *state, const struct incoming_mess
 
 static void send_replacements(struct node_state *state, const struct incoming_message *incoming,
                               const struct dead_member_id *members, uint32_t count) {
-    const uint32_t slot = table_find(&state->table, incoming->header.source_name_hash);
-    if (slot == NO_SLOT ||
-        (record_features(member_at(state, slot)->record) & HENGE_FEATURE_OWNER_LIST) == 0) {
-        return;
-    }
     struct bytes_writer writer = message_begin_answer(state, MESSAGE_OWNERS);
     if (writer.start == NULL) {
         return;
@@ -47,8 +41,8 @@ static bool has_departed(const struct update *held, const struct dead_member_id 
     return held->liveness.status == HENGE_LEFT && held->liveness.generation >= member->generation;
 }
 
-void corrections_send(struct node_state *state, const struct incoming_message *incoming,
-                      const struct dead_member_id *members, uint32_t count) {
+static void send_batch(struct node_state *state, const struct incoming_message *incoming,
+                       const struct dead_member_id *members, uint32_t count) {
     struct update departed[CORRECTED_MEMBERS_MAX];
     struct dead_member_id replaced[CORRECTED_MEMBERS_MAX];
     uint32_t departed_count = 0, replaced_count = 0;
@@ -70,8 +64,8 @@ void corrections_send(struct node_state *state, const struct incoming_message *i
     }
 }
 
-void corrections_send_for_list(struct node_state *state, const struct incoming_message *incoming,
-                               struct bytes_reader items) {
+void corrections_send(struct node_state *state, const struct incoming_message *incoming,
+                      struct bytes_reader items) {
     struct dead_member_id members[CORRECTED_MEMBERS_MAX];
     uint32_t count = 0;
     struct wire_owner item;
@@ -83,9 +77,9 @@ void corrections_send_for_list(struct node_state *state, const struct incoming_m
             members[count++] = (struct dead_member_id){item.name_hash, item.generation};
         }
         if (count == CORRECTED_MEMBERS_MAX) {
-            corrections_send(state, incoming, members, count);
+            send_batch(state, incoming, members, count);
             count = 0;
         }
     }
-    corrections_send(state, incoming, members, count);
+    send_batch(state, incoming, members, count);
 }

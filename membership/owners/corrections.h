@@ -10,14 +10,11 @@
 #include "membership/protocol/exchange/message_io.h"
 #include "membership/state/node_state.h"
 
-enum { CORRECTED_MEMBERS_MAX = 16 };
+enum { CORRECTED_MEMBERS_MAX = 16 }; /* per message */
 
-/* Answers the sender of `incoming` about up to CORRECTED_MEMBERS_MAX members. Sends no empty
- * message. */
+/* Answers the sender of `incoming` about the missing owners among the validated items of its list.
+ * Sends no empty message. */
 void corrections_send(struct node_state *state, const struct incoming_message *incoming,
-                      const struct dead_member_id *members, uint32_t count);
-/* The same for all missing owners among the validated items of a list. */
-void corrections_send_for_list(struct node_state *state, const struct incoming_message *incoming,
-                               struct bytes_reader items);
+                      struct bytes_reader items);
 
 #endif

@@ -19,7 +19,6 @@ struct owners_host {
     /* Keeps contacting a dead owner that is not in the table. */
     void (*seek)(void *context, const struct former_peer *peer);
     struct pulls *pulls;
-    const struct comparison *comparison;
 };
 
 /* The inputs of a step. */

@@ -14,9 +14,8 @@ struct earlier_pages {
     uint8_t items[];
 };
 
-bool member_passes_on_list(const struct member *member) {
-    return member->status == HENGE_ALIVE &&
-           (record_features(member->record) & HENGE_FEATURE_OWNER_LIST) != 0;
+bool list_fetch_can_ask(const struct member *member) {
+    return member->status == HENGE_ALIVE && record_is_supported(member->record);
 }
 
 static void release_pages(struct earlier_pages *pages, const struct node_state *state) {
@@ -43,7 +42,7 @@ void list_fetch_ask(struct list_fetch *fetch, struct node_state *state,
     /* Early in a partition, most members that seem ALIVE may be out of reach. */
     const uint32_t heard = table_find(&state->table, fetch->heard);
     if (fetch->tries > 0 && fetch->cursor == 0 && own->is_fetching && heard != NO_SLOT &&
-        heard != 0 && member_passes_on_list(member_at(state, heard))) {
+        heard != 0 && list_fetch_can_ask(member_at(state, heard))) {
         fetch->source = fetch->heard;
     }
     const uint32_t slot = table_find(&state->table, fetch->source);

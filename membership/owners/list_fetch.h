@@ -56,7 +56,7 @@ bool list_fetch_take(struct list_fetch *fetch, const struct node_state *state,
                      const struct incoming_message *incoming, const struct wire_owners *page,
                      struct fetched_list *list_out);
 
-/* Whether the member answers requests at all. */
-bool member_passes_on_list(const struct member *member);
+/* True if the member is ALIVE, and its answer would count. */
+bool list_fetch_can_ask(const struct member *member);
 
 #endif

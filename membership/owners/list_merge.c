@@ -6,6 +6,16 @@
 #include "membership/state/dead_owners.h"
 #include "membership/wire/owners_wire.h"
 
+enum votes { VOTES_KEPT, VOTES_UNITED, VOTES_COPIED };
+
+/* The guessed votes of a list that is still forming yield to any real ones. */
+static enum votes votes_of(const struct list_merge *merge) {
+    if (merge->rank >= RANK_SENIOR || (merge->rank != RANK_OBSOLETE && merge->list->is_forming)) {
+        return MUTANT(VOTES_ALWAYS_UNITED) ? VOTES_UNITED : VOTES_COPIED;
+    }
+    return merge->rank == RANK_EQUAL && !MUTANT(VOTES_NEVER_UNITED) ? VOTES_UNITED : VOTES_KEPT;
+}
+
 static void merge_eviction(const struct list_merge *merge, const struct wire_owner *item) {
     const struct update eviction = {
         .name_hash = item->name_hash,
@@ -91,7 +101,7 @@ static bool merge_missing(const struct list_merge *merge, const struct wire_owne
     const bool is_superseded = entry != NULL && !is_in_table && is_outdated(entry, &peer);
     /* Only a node that has missed the leave needs to keep the vote for the member's return. */
     if (peer.kind == MISSING_LEFT && !is_superseded &&
-        (entry != NULL || merge->votes != VOTES_COPIED)) {
+        (entry != NULL || votes_of(merge) != VOTES_COPIED)) {
         return true;
     }
     if ((entry != NULL && entry->kind == MISSING_LEFT && is_outdated(&peer, entry)) ||
@@ -182,9 +192,9 @@ bool list_merge(const struct list_merge *merge) {
         } else if (is_missing && merge->rank != RANK_OBSOLETE) {
             is_complete &=
                 merge_missing(merge, &item) && map_set(&listed, item.name_hash, item.kind);
-        } else if (item.kind == OWNER_NEWCOMER && merge->votes != VOTES_KEPT) {
+        } else if (item.kind == OWNER_NEWCOMER && votes_of(merge) != VOTES_KEPT) {
             is_complete &= map_set(&listed, item.name_hash, item.kind);
-            if (merge->votes == VOTES_COPIED) {
+            if (votes_of(merge) == VOTES_COPIED) {
                 take_vote(merge, item.name_hash);
             }
         }
@@ -194,11 +204,11 @@ bool list_merge(const struct list_merge *merge) {
         if (merge->rank == RANK_NEWER) {
             drop_unlisted(merge, &listed);
         }
-        if (merge->votes != VOTES_KEPT) {
+        if (votes_of(merge) != VOTES_KEPT) {
             grant_votes(merge, &listed);
         }
         /* The peer has already counted the owners that are new only to this node. */
-        if (merge->votes == VOTES_COPIED && !MUTANT(SUBSTITUTES_SURVIVE_COPY)) {
+        if (votes_of(merge) == VOTES_COPIED && !MUTANT(SUBSTITUTES_SURVIVE_COPY)) {
             replacements_reset(merge->replacements, merge->state);
         }
     }

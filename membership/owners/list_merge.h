@@ -23,8 +23,6 @@ struct list_merge {
     const struct owners_host *host;
     const struct incoming_message *incoming; /* the last page */
     struct bytes_reader items;
-    /* These two are decided by the caller, because the peer may belong to an older release. */
-    enum { VOTES_KEPT, VOTES_UNITED, VOTES_COPIED } votes;
     enum list_rank rank;
     bool is_comparable;
 };

@@ -1,6 +1,5 @@
 /* list_pages.c - see list_pages.h. */
 #include "membership/owners/list_pages.h"
-#include "base/mutant.h"
 #include "membership/owners/versions.h"
 #include <string.h>
 
@@ -45,23 +44,12 @@ static bool put_newcomers(const struct node_state *state, uint64_t requester, ui
     return true;
 }
 
-static bool is_passed_on(const struct missing_member *entry, const struct wire_owners *request,
-                         uint32_t age_ms) {
-    /* Release 0.6 would take an awaited owner for dead, and never correct that. */
-    const bool is_awaited = entry->kind == MISSING_AWAITED && !MUTANT(AWAITED_SENT_TO_OLDER);
-    if (!request->has_summary && (is_awaited || age_ms < request->age_min_ms)) {
-        return false;
-    }
-    return missing_is_shared(entry);
-}
-
-static bool put_missing(const struct node_state *state, const struct wire_owners *request,
-                        uint32_t *index, struct bytes_writer *writer) {
+static bool put_missing(const struct node_state *state, uint32_t *index,
+                        struct bytes_writer *writer) {
     const struct missing_member *entry;
     for (uint32_t next = *index; (entry = missing_next(&state->owners->missing, &next)) != NULL;
          *index = next) {
-        const uint32_t age_ms = update_age_ms(state->now_ns - entry->since_ns);
-        if (!is_passed_on(entry, request, age_ms)) {
+        if (!missing_is_shared(entry)) {
             continue;
         }
         struct wire_owner item = {.kind = entry->kind == MISSING_LEFT ? OWNER_LEFT : OWNER_DEAD,
@@ -69,7 +57,7 @@ static bool put_missing(const struct node_state *state, const struct wire_owners
                                   .is_confirmed = entry->is_confirmed,
                                   .is_replaced = entry->is_replaced,
                                   .is_awaited = entry->kind == MISSING_AWAITED,
-                                  .age_ms = age_ms,
+                                  .age_ms = update_age_ms(state->now_ns - entry->since_ns),
                                   .name_hash = entry->id.name_hash,
                                   .generation = entry->id.generation,
                                   .role_hash = entry->role_hash,
@@ -114,7 +102,7 @@ static uint32_t put_items(const struct node_state *state, uint64_t requester,
         if (section == SECTION_NEWCOMERS) {
             is_complete = page->omits_newcomers || put_newcomers(state, requester, &index, writer);
         } else if (section == SECTION_MISSING) {
-            is_complete = put_missing(state, request, &index, writer);
+            is_complete = put_missing(state, &index, writer);
         } else {
             is_complete = put_evictions(state, &index, writer);
         }
@@ -128,7 +116,7 @@ static uint32_t put_items(const struct node_state *state, uint64_t requester,
 
 static bool names_newcomers(const struct owner_list *list, const struct wire_owners *request,
                             const struct wire_owners *page) {
-    return request->has_summary && request->summary.live == page->summary.live &&
+    return request->summary.live == page->summary.live &&
            owner_list_newcomers(list) <= MAJORITY_NEWCOMERS_MAX;
 }
 
@@ -152,8 +140,6 @@ void list_pages_answer(struct node_state *state, const struct incoming_message *
         writer.end += WIRE_SUMMARY_BYTES;
     }
     wire_owners_finish(header, &writer, &page);
-    if (request->has_summary) {
-        wire_summary_put(&writer, &page.summary);
-    }
+    wire_summary_put(&writer, &page.summary);
     message_answer(state, incoming, &writer);
 }

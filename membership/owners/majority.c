@@ -51,8 +51,8 @@ static void found_cluster(struct owners *owners) {
     majority_informed(owners);
 }
 
-void majority_answered(struct owners *owners, const struct wire_owners *page,
-                       const struct list_summary *peer) {
+void majority_answered(struct owners *owners, const struct wire_owners *page) {
+    const struct list_summary *peer = &page->summary;
     /* A node that has just found its cluster may have a table that does not show the partition. */
     if (owners->phase == PHASE_FETCHING && !owners->knows_side && page->is_minority &&
         !MUTANT(MINORITY_NOT_INHERITED)) {
@@ -61,8 +61,7 @@ void majority_answered(struct owners *owners, const struct wire_owners *page,
     /* In a cluster that is forming, a peer that knows the same owners is the best source there
      * is. */
     owners->knows_side |= !peer->is_forming || peer->live == owners->list.live_digest;
-    /* The list of an older peer may never become comparable, so it is not worth waiting for. */
-    if (!peer->is_forming && page->has_summary) {
+    if (!peer->is_forming) {
         owners->waiting_ns = owners->state->now_ns;
     }
 }

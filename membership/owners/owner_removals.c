@@ -3,7 +3,6 @@
 #include "base/hash.h"
 #include "base/min_max.h"
 #include "base/mutant.h"
-#include "membership/owners/older_lists.h"
 #include "membership/owners/removal_plan.h"
 #include "membership/state/dead_owners.h"
 #include "membership/state/suspicion.h"
@@ -36,11 +35,6 @@ static struct kept_owners count_kept(const struct node_state *state) {
             kept.oldest_ns = max_of(kept.oldest_ns, age_of(state, slot));
             kept.inherited_ns = max_of(kept.inherited_ns, inherited_ns(state, slot));
         }
-    }
-    /* Release 0.6 can confirm substitutes in a minority, so its stricter bound applies. */
-    if (kept.vacant < kept.count && has_older_members(state) &&
-        !MUTANT(OLDER_SUBSTITUTES_TRUSTED)) {
-        kept.vacant = kept.count;
     }
     return kept;
 }

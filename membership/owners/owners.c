@@ -2,7 +2,6 @@
 #include "membership/owners/owners.h"
 #include "base/min_max.h"
 #include "base/mutant.h"
-#include "membership/owners/older_lists.h"
 #include "membership/owners/owners_internal.h"
 
 /* The table's listener. */
@@ -123,11 +122,7 @@ void owners_heard(struct owners *owners, uint64_t sender) {
 }
 
 void owners_receive(struct owners *owners, struct incoming_message *incoming) {
-    if (incoming->header.type == MESSAGE_DEPARTURE_QUERY) {
-        departure_query_receive(owners->state, incoming);
-    } else {
-        repair_receive(owners, incoming);
-    }
+    repair_receive(owners, incoming);
 }
 
 void owners_answered(struct owners *owners, const struct identity_answer *answer) {

@@ -48,7 +48,7 @@ bool owners_want_watermark(const struct owners *owners);
 void owners_member_changed(struct owners *owners);
 /* Call this for every message. */
 void owners_heard(struct owners *owners, uint64_t sender);
-/* Handles an OWNERS or a DEPARTURE_QUERY. */
+/* Handles an OWNERS. */
 void owners_receive(struct owners *owners, struct incoming_message *incoming);
 void owners_answered(struct owners *owners, const struct identity_answer *answer);
 /* The member in `slot` has sent a COMPARE. */

@@ -32,14 +32,7 @@ struct repair {
     uint64_t due_ns;         /* of the next comparison */
     uint64_t missing_digest; /* as of the last step */
     uint32_t interval_periods;
-    uint32_t query_index; /* see departure_query_send */
     bool has_answer;
-    /* The COMPARE of an older peer whose list is being fetched. */
-    struct older_peer {
-        uint64_t peer; /* name hash, or 0 */
-        struct list_age age;
-        uint32_t records;
-    } older;
 };
 
 struct owners {
@@ -80,8 +73,7 @@ void repair_start(struct owners *owners, uint64_t delay_ns);
 void majority_fetch(struct owners *owners);
 void majority_informed(struct owners *owners);
 /* A peer whose list is not obsolete has answered a request. */
-void majority_answered(struct owners *owners, const struct wire_owners *page,
-                       const struct list_summary *peer);
+void majority_answered(struct owners *owners, const struct wire_owners *page);
 /* See owners_are_settling. */
 bool majority_is_settling(const struct owners *owners);
 /* Returns since when this node has had a majority, or TIME_NEVER. */

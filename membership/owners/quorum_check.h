@@ -17,7 +17,7 @@
  *   Answers that are collected over a long time prove nothing, so if they add up to a majority, an
  *   ordinary check starts instead.
  *
- * The question is an IDENTITY_QUERY, which every release answers. The result is local, and changes
+ * The question is an IDENTITY_QUERY. The result is local, and changes
  * no member's status. Gossip thread only. */
 #ifndef MEMBERSHIP_OWNERS_QUORUM_CHECK_H
 #define MEMBERSHIP_OWNERS_QUORUM_CHECK_H

@@ -1,6 +1,5 @@
 /* repair.c - keeps comparing this node's list with those of its peers, and merges them. Connects
- * list_fetch.h, list_pages.h, list_merge.h, versions.h, corrections.h, dead_records.h and
- * older_lists.h.
+ * list_fetch.h, list_pages.h, list_merge.h, versions.h, corrections.h and dead_records.h.
  *
  * The interval between two comparisons doubles while nothing changes, and starts over with any
  * change of the missing owners, as in Trickle (RFC 6206). */
@@ -9,9 +8,9 @@
 #include "membership/owners/corrections.h"
 #include "membership/owners/list_merge.h"
 #include "membership/owners/list_pages.h"
-#include "membership/owners/older_lists.h"
 #include "membership/owners/owners_internal.h"
 #include "membership/owners/versions.h"
+#include "membership/state/dead_owners.h"
 
 enum { INTERVAL_PERIODS_MIN = 2, INTERVAL_PERIODS_MINORITY = 8, INTERVAL_PERIODS_MAX = 32 };
 enum { CANDIDATES_MAX = 256, FIRST_SAMPLE = 8, LATER_SAMPLE = 2 };
@@ -61,8 +60,8 @@ static void back_off(struct owners *owners) {
     repair->due_ns = next_due_ns(owners);
 }
 
-/* Returns the longest-running of a few random ALIVE members, or NO_SLOT. */
-static uint32_t choose_peer(struct owners *owners, uint32_t sample, bool needs_list) {
+/* Returns the longest-running of a few random members that can be asked, or NO_SLOT. */
+static uint32_t choose_peer(struct owners *owners, uint32_t sample) {
     const struct node_state *state = owners->state;
     const struct table *table = &state->table;
     const uint64_t first = random_below(&owners->repair.random, table->live_count + 1);
@@ -70,7 +69,7 @@ static uint32_t choose_peer(struct owners *owners, uint32_t sample, bool needs_l
     for (uint32_t i = 0; i < table->live_count && i < CANDIDATES_MAX && sample > 0; i++) {
         const uint32_t slot = table->live[(first + i) % table->live_count];
         const struct member *member = member_at(state, slot);
-        if (needs_list ? !member_passes_on_list(member) : member->status != HENGE_ALIVE) {
+        if (!list_fetch_can_ask(member)) {
             continue;
         }
         sample--;
@@ -82,43 +81,14 @@ static uint32_t choose_peer(struct owners *owners, uint32_t sample, bool needs_l
     return chosen;
 }
 
-/* The list of an older peer may be wrong for good, so only a node in doubt fetches it. */
-static bool needs_older_list(const struct owners *owners) {
-    const struct owner_list *list = &owners->list;
-    return !node_state_has_current_list(owners->state) &&
-           (list->version.kind <= LIST_UNDATED || majority_is_settling(owners) ||
-            (!owners->side.cluster.has_majority && owner_list_newcomers(list) > 0));
-}
-
-static void compare_with_older(struct owners *owners, uint32_t slot) {
-    struct node_state *state = owners->state;
-    departure_query_send(state, slot, &owners->repair.query_index);
-    if (!member_passes_on_list(member_at(state, slot))) {
-        return;
-    }
-    if (node_state_keeps_dead_owners(state)) {
-        comparison_ask(owners->host.comparison, state, slot);
-    }
-    if (needs_older_list(owners) && !MUTANT(OLDER_LIST_NOT_FETCHED)) {
-        list_fetch_start(&owners->repair.fetch, state, slot, false);
-    }
-}
-
 /* A node that has just started prefers a peer that has not. */
 static void compare(struct owners *owners) {
-    struct node_state *state = owners->state;
     struct repair *repair = &owners->repair;
     const bool is_fetching = owners->phase == PHASE_FETCHING;
     const uint32_t sample = !is_fetching ? 1 : repair->has_answer ? LATER_SAMPLE : FIRST_SAMPLE;
-    const uint32_t slot = choose_peer(owners, sample, is_fetching);
-    repair->older.peer = 0;
-    if (slot == NO_SLOT || (!is_fetching && MUTANT(LISTS_COMPARED_ONCE))) {
-        return;
-    }
-    if (member_compares_lists(member_at(state, slot))) {
-        list_fetch_start(&repair->fetch, state, slot, false);
-    } else {
-        compare_with_older(owners, slot);
+    const uint32_t slot = choose_peer(owners, sample);
+    if (slot != NO_SLOT && (is_fetching || !MUTANT(LISTS_COMPARED_ONCE))) {
+        list_fetch_start(&repair->fetch, owners->state, slot, false);
     }
 }
 
@@ -184,17 +154,13 @@ static void receive_request(struct owners *owners, const struct incoming_message
     /* An inconclusive quorum check does not restore a lost majority, here or at the peer. */
     const enum side side = own.has_majority ? owners->side.history.current : SIDE_MINORITY;
     const struct wire_owners page = {.summary = own,
-                                     .has_list = !request->has_summary || request->cursor != 0 ||
+                                     .has_list = request->cursor != 0 ||
                                                  list_is_wanted(&own, peer, margin_ms(state)),
                                      .omits_newcomers = side == SIDE_MAJORITY,
-                                     .is_minority = side == SIDE_MINORITY,
-                                     .is_settled = side == SIDE_MAJORITY &&
-                                                   state->suspicions.count == 0 &&
-                                                   owner_list_newcomers(&owners->list) == 0 &&
-                                                   node_state_has_current_list(state)};
+                                     .is_minority = side == SIDE_MINORITY};
     list_pages_answer(state, incoming, request, page);
     const uint32_t slot = table_find(&state->table, incoming->header.source_name_hash);
-    if (!request->has_summary || request->cursor != 0 || !is_repairing(owners) || slot == NO_SLOT ||
+    if (request->cursor != 0 || !is_repairing(owners) || slot == NO_SLOT ||
         member_at(state, slot)->status >= HENGE_DEAD) {
         return;
     }
@@ -208,42 +174,11 @@ static void receive_request(struct owners *owners, const struct incoming_message
 
 /* Merging. */
 
-static struct list_summary summary_of(const struct owners *owners,
-                                      const struct fetched_list *fetched,
-                                      const struct incoming_message *incoming) {
-    if (fetched->header.has_summary) {
-        return fetched->header.summary;
-    }
-    const struct repair *repair = &owners->repair;
-    struct list_summary summary =
-        older_list_summary(owners->state, fetched, incoming->header.source_generation);
-    if (repair->older.peer == fetched->sender && !MUTANT(OLDER_DATES_IGNORED)) {
-        older_list_date(owners->state, repair->older.age, &summary);
-        summary.records = repair->older.records;
-        summary.keeps_records = true;
-    }
-    return summary;
-}
-
-/* An older peer shows no lineage, and adopts the dates of a list without its votes. So its votes
- * count only once it is settled. Newcomers that have met each other first are settled too, but are
- * no voters here, and do not know all owners. */
-static bool shares_votes(const struct owners *owners, const struct fetched_list *fetched,
-                         enum list_rank rank) {
-    if (fetched->header.has_summary || MUTANT(OLDER_VOTES_BY_RANK)) {
-        return rank == RANK_EQUAL;
-    }
-    const uint32_t slot = table_find(&owners->state->table, fetched->sender);
-    return fetched->header.is_settled &&
-           ((slot != NO_SLOT && owner_list_includes(&owners->list, GROUP_VOTERS, slot)) ||
-            fetched->header.voters >= head_count_total(owners->list.groups[GROUP_OWNERS]));
-}
-
 /* Returns true if this node's list includes all of the peer's now. */
 static bool merge_list(struct owners *owners, const struct fetched_list *fetched,
-                       const struct list_summary *peer, enum list_rank rank,
-                       const struct incoming_message *incoming) {
-    struct list_merge merge = {
+                       enum list_rank rank, const struct incoming_message *incoming) {
+    const struct list_summary *peer = &fetched->header.summary;
+    const struct list_merge merge = {
         .list = &owners->list,
         .replacements = &owners->replacements,
         .state = owners->state,
@@ -253,14 +188,9 @@ static bool merge_list(struct owners *owners, const struct fetched_list *fetched
         .rank = rank,
         .is_comparable = (peer->live == owners->list.live_digest || MUTANT(ANY_LIST_COMPARABLE)) &&
                          fetched->is_stable && !fetched->header.omits_newcomers};
-    if (rank >= RANK_SENIOR || (rank != RANK_OBSOLETE && owners->list.is_forming)) {
-        merge.votes = MUTANT(VOTES_ALWAYS_UNITED) ? VOTES_UNITED : VOTES_COPIED;
-    } else if (shares_votes(owners, fetched, rank)) {
-        merge.votes = MUTANT(VOTES_NEVER_UNITED) ? VOTES_KEPT : VOTES_UNITED;
-    }
     const bool is_complete = list_merge(&merge);
     if (!MUTANT(LISTS_NOT_CORRECTED)) {
-        corrections_send_for_list(owners->state, incoming, fetched->items);
+        corrections_send(owners->state, incoming, fetched->items);
     }
     return is_complete && merge.is_comparable;
 }
@@ -282,14 +212,14 @@ static void note_merged(struct owners *owners, const struct list_summary *peer,
 static void receive_list(struct owners *owners, const struct fetched_list *fetched,
                          const struct incoming_message *incoming) {
     struct node_state *state = owners->state;
-    const struct list_summary own = summarize(owners), peer = summary_of(owners, fetched, incoming);
+    const struct list_summary own = summarize(owners), peer = fetched->header.summary;
     const enum list_rank rank = rank_of(owners, &peer, &own);
     owners->repair.has_answer = true;
     note_rank(owners, rank);
     if (rank != RANK_OBSOLETE) {
-        majority_answered(owners, &fetched->header, &peer);
+        majority_answered(owners, &fetched->header);
     }
-    if (fetched->header.has_list ? merge_list(owners, fetched, &peer, rank, incoming)
+    if (fetched->header.has_list ? merge_list(owners, fetched, rank, incoming)
                                  : list_owners_match(&peer, &own)) {
         note_merged(owners, &peer, rank);
     }
@@ -341,22 +271,9 @@ void repair_receive(struct owners *owners, struct incoming_message *incoming) {
  * summary. */
 void repair_compared(struct owners *owners, uint32_t slot, const struct compared *compared) {
     struct node_state *state = owners->state;
-    struct repair *repair = &owners->repair;
-    const struct member *peer = member_at(state, slot);
-    if (!node_state_keeps_dead_owners(state) || !compared->lists_dead_owners ||
-        !is_repairing(owners) || !member_passes_on_list(peer)) {
-        return;
-    }
-    const bool is_older = !member_compares_lists(peer);
-    const bool differs = compared->dead_owners != dead_owners_digest(state);
-    /* Only an older peer's dates can put this node's list in the cluster's lineage. */
-    const bool needs_dates = is_older && !node_state_has_current_list(state);
-    if (is_older && repair->fetch.source == peer->record->name_hash) {
-        repair->older = (struct older_peer){repair->fetch.source, compared->list_age,
-                                            (uint32_t)compared->dead_owners};
-    } else if ((differs || needs_dates) && repair->fetch.source == 0) {
-        list_fetch_start(&repair->fetch, state, slot, false);
-        repair->older = (struct older_peer){is_older ? repair->fetch.source : 0, compared->list_age,
-                                            (uint32_t)compared->dead_owners};
+    if (node_state_keeps_dead_owners(state) && compared->lists_dead_owners &&
+        compared->dead_owners != dead_owners_digest(state) && is_repairing(owners) &&
+        owners->repair.fetch.source == 0 && list_fetch_can_ask(member_at(state, slot))) {
+        list_fetch_start(&owners->repair.fetch, state, slot, false);
     }
 }

@@ -75,12 +75,9 @@ static size_t ring_size(const struct node_state *state) {
 }
 
 static void put_ring(struct bytes_writer *writer, const struct node_state *state) {
-    const uint64_t founded_ms = dead_owners_founded_ms(state);
     bytes_put_u64(writer, state->settings.ring_parameters);
-    bytes_put_u64(writer, founded_ms == TIME_NEVER
-                              ? 0
-                              : node_state_wall_ms(state) - node_state_list_age_ms(state));
-    bytes_put_u64(writer, founded_ms);
+    bytes_put_u64(writer, 0); /* the votes have the dates */
+    bytes_put_u64(writer, 0);
     for (uint32_t slot = 1; slot < state->table.count; slot++) {
         if (is_saved(state, slot)) {
             const struct update update = update_of(state, slot);
@@ -219,6 +216,19 @@ static bool is_well_formed(struct bytes_reader reader) {
     return !reader.failed;
 }
 
+/* A file of release 0.6 has two dates in place of a version. The first confirmation of a cluster
+ * came this long after its founding. */
+static struct list_version version_of_dates(const struct node_state *state, uint64_t confirmed_ms,
+                                            uint64_t founded_ms) {
+    const uint64_t wait_ms =
+        time_later(state->settings.removal_delay_ns, node_state_settling_ns(state)) / NS_PER_MS;
+    const uint64_t first_ms = time_earlier(founded_ms, confirmed_ms);
+    return (struct list_version){.lineage = first_ms - time_earlier(first_ms, wait_ms),
+                                 .confirmed_ms = confirmed_ms,
+                                 .kind = LIST_CONFIRMED,
+                                 .is_approximate = true};
+}
+
 static enum henge_status restore_ring(struct owners *owners, struct bytes_reader reader) {
     struct node_state *state = owners->state;
     const uint64_t ring_parameters = bytes_get_u64(&reader);
@@ -240,7 +250,7 @@ static enum henge_status restore_ring(struct owners *owners, struct bytes_reader
     if (is_complete && has_votes(owners)) {
         restore_version(owners, owners->saved->version);
     } else if (is_complete && confirmed_ms != 0) {
-        restore_version(owners, dead_owners_version(state, confirmed_ms, founded_ms));
+        restore_version(owners, version_of_dates(state, confirmed_ms, founded_ms));
     } else {
         restore_undated(owners,
                         &(struct missing_member){.id.generation = state->table.highest_generation});

@@ -7,7 +7,7 @@ static bool have_one_lineage(const struct list_version *left, const struct list_
     const uint64_t apart_ms = left->lineage > right->lineage ? left->lineage - right->lineage
                                                              : right->lineage - left->lineage;
     const bool is_approximate =
-        (left->is_approximate || right->is_approximate) && !MUTANT(OLDER_LINEAGE_EXACT);
+        (left->is_approximate || right->is_approximate) && !MUTANT(APPROXIMATE_LINEAGE_EXACT);
     return apart_ms <= (is_approximate ? margin_ms : 0) || MUTANT(LINEAGE_IGNORED);
 }
 

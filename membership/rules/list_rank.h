@@ -29,7 +29,7 @@ struct list_version {
      * are 0 if unknown. */
     uint32_t voters, break_voters;
     uint8_t kind;        /* enum list_kind */
-    bool is_approximate; /* the lineage is derived from the dates that release 0.6 keeps */
+    bool is_approximate; /* the lineage is derived from the dates in a file of release 0.6 */
 };
 
 /* What two nodes exchange to compare their lists. */

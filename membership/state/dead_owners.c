@@ -1,5 +1,4 @@
 /* membership/state/dead_owners.c - see dead_owners.h. */
-#include "base/mutant.h"
 #include "membership/state/dead_owners.h"
 #include "base/hash.h"
 
@@ -44,42 +43,6 @@ uint64_t dead_owners_digest(const struct node_state *state) {
         digest += dead_owner_hash(state, slot);
     }
     return digest;
-}
-
-/* Release 0.6 dates a cluster from its first confirmation, which takes this long. */
-static uint64_t founding_ms(const struct node_state *state) {
-    return time_later(state->settings.removal_delay_ns, node_state_settling_ns(state)) / NS_PER_MS;
-}
-
-uint64_t dead_owners_founded_ms(const struct node_state *state) {
-    const struct list_version *version = &state->owners->version;
-    /* A break before that confirmation starts its wait again. */
-    const bool has_restarted = version->break_from_ms != 0 &&
-                               version->break_from_ms < version->lineage + founding_ms(state) &&
-                               !MUTANT(FOUNDING_IGNORES_BREAK);
-    const uint64_t founded_ms =
-        (has_restarted ? version->break_until_ms : version->lineage) + founding_ms(state);
-    const uint64_t confirmed_ms =
-        node_state_has_current_list(state) ? node_state_wall_ms(state) : version->confirmed_ms;
-    return version->kind == LIST_CONFIRMED && founded_ms <= confirmed_ms ? founded_ms : TIME_NEVER;
-}
-
-struct list_age dead_owners_age(const struct node_state *state) {
-    const uint64_t founded_ms = dead_owners_founded_ms(state);
-    if (founded_ms == TIME_NEVER) {
-        return (struct list_age){UINT64_MAX, UINT64_MAX};
-    }
-    return (struct list_age){node_state_list_age_ms(state),
-                             time_later(node_state_wall_ms(state), founded_ms) - founded_ms};
-}
-
-struct list_version dead_owners_version(const struct node_state *state, uint64_t confirmed_ms,
-                                        uint64_t founded_ms) {
-    const uint64_t first_ms = time_earlier(founded_ms, confirmed_ms);
-    return (struct list_version){.lineage = first_ms - time_earlier(first_ms, founding_ms(state)),
-                                 .confirmed_ms = confirmed_ms,
-                                 .kind = LIST_CONFIRMED,
-                                 .is_approximate = true};
 }
 
 /* The record of the generation that died may never have arrived. The one before is dead too. */

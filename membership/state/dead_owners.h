@@ -23,12 +23,6 @@ static inline uint64_t dead_owner_generation(const struct member *member) {
            (member->status == HENGE_DEAD && member->version == VERSION_OF_RESTORED);
 }
 
-/* How long ago the list was last and first known to be the majority's. Both are UINT64_MAX if it
- * never was. Release 0.6 ranks lists by these, in a COMPARE and in a saved ring. */
-struct list_age {
-    uint64_t confirmed_ms, founded_ms;
-};
-
 /* True if the member is DEAD, and another has taken its place (replacements.h). */
 bool dead_owner_is_replaced(const struct node_state *state, uint32_t slot);
 bool dead_owner_is_listed(const struct node_state *state, uint32_t slot);
@@ -39,12 +33,6 @@ uint64_t dead_owner_hash(const struct node_state *state, uint32_t slot);
 /* The sum of those hashes. Equal on two nodes that list the same records, and agree on which are
  * removed. */
 uint64_t dead_owners_digest(const struct node_state *state);
-struct list_age dead_owners_age(const struct node_state *state);
-/* The time of the first confirmation by the wall clock, or TIME_NEVER. */
-uint64_t dead_owners_founded_ms(const struct node_state *state);
-/* The version that such wall-clock times imply. */
-struct list_version dead_owners_version(const struct node_state *state, uint64_t confirmed_ms,
-                                        uint64_t founded_ms);
 /* A listed owner as an update that always has its record. */
 struct update dead_owner_update(const struct node_state *state, uint32_t slot, struct update held);
 

@@ -53,16 +53,6 @@ uint32_t record_features(const struct record *record) {
     return boot_id_version(record_boot_id(record), &version) ? version.features : 0;
 }
 
-uint32_t record_health_marks(const struct record *record) {
-    const uint32_t marks = record->payload_version & MARKS_ALL;
-    const uint32_t features = marks != 0 ? record_features(record) : 0;
-    if ((features & HENGE_FEATURE_HEALTH) == 0) {
-        return 0;
-    }
-    /* An older member counts its updates in that bit. */
-    return (features & HENGE_FEATURE_SERVING) != 0 ? marks : marks & ~(uint32_t)MARK_NOT_SERVING;
-}
-
 enum henge_health marks_health(uint32_t marks) {
     const uint32_t health = marks & MARK_HEALTH;
     return health < HENGE_FAILING ? (enum henge_health)health : HENGE_FAILING;

@@ -1,17 +1,15 @@
 /* membership/state/record_marks.h - extensions to a record: version, features and health.
  *
- * Older releases reject a record with extra bytes, so these marks use spare bits in two fields that
- * every release forwards unchanged:
+ * A record allows no extra bytes, so these marks use spare bits in two of its fields:
  *
  *     boot ID           7    random
  *                       3    major, minor and patch version
  *                       u16  features: enum henge_feature
  *                       u32  the low half of hash64 of the 12 bytes before
- *     payload version   its low 4 bits, if the features have HEALTH: enum health_mark
- *                       the next bit, if they also have SERVING: MARK_NOT_SERVING
+ *     payload version   its low 5 bits: enum health_mark
  *
- * An older member's boot ID is entirely random, and passes the checksum once in 2^32 starts. A boot
- * ID must not change during the lifetime of its process, whereas a payload version only has to
+ * A boot ID without a version is entirely random, and passes the checksum once in 2^32 starts. A
+ * boot ID must not change during the lifetime of its process, whereas a payload version only has to
  * increase. Any thread. */
 #ifndef MEMBERSHIP_STATE_RECORD_MARKS_H
 #define MEMBERSHIP_STATE_RECORD_MARKS_H
@@ -52,8 +50,11 @@ static inline bool record_is_supported(const struct record *record) {
 
 /* Returns 0 for a member that advertises none. */
 uint32_t record_features(const struct record *record);
-uint32_t record_health_marks(const struct record *record);
 enum henge_health marks_health(uint32_t marks);
+
+static inline uint32_t record_health_marks(const struct record *record) {
+    return record->payload_version & MARKS_ALL;
+}
 
 static inline bool record_is_serving(const struct record *record) {
     return (record_health_marks(record) & MARK_NOT_SERVING) == 0;

@@ -6,8 +6,8 @@
  * ring that it last knew, whose other owners are DEAD until it hears from them:
  *
  *     u64  hash of the ring parameters
- *     u64  when the list was last the majority's, in ms since 1970, or 0
- *     u64  when it first was; ignored if it never was
+ *     u64  0; in a file without votes, when the list was last the majority's, in ms since 1970
+ *     u64  0; likewise, when it first was
  *     ...  an update with a record for each live or listed owner (wire.h)
  *
  * The struct is immutable, and may be passed to another thread. */

@@ -18,7 +18,7 @@
  * A member that can send but cannot be reached refutes every suspicion in time, and keeps ranges
  * that it cannot serve. If this node has not reached it for a while (detector/reachability.h), it
  * is declared dead as soon as all possible reporters agree. On receiving that DEAD, the member
- * leaves the ring by itself (flap_damping.h), as older releases also do.
+ * leaves the ring by itself (flap_damping.h).
  *
  * Probes cannot distinguish a stalled process from one that has exited, but in the latter case the
  * host reports a closed port. The minimum timeout is then shorter, provided that all possible

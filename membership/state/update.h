@@ -38,15 +38,11 @@ enum notice_kind {
 
 struct notice {
     uint8_t kind;      /* enum notice_kind */
-    bool was_kept;     /* the member never left the sender's ring; only with has_voters */
-    bool was_removed;  /* a majority had removed it (owner_removals.h); likewise */
-    bool had_majority; /* the sender, as the death ended; only with states_majority */
-    uint16_t voters;   /* at least so many were on its side */
-    /* These three are for older_peers.h. */
-    bool states_majority, has_voters;
-    uint16_t side;   /* like `voters`, in members */
-    uint32_t id;     /* echoed by NOTICE_ACK */
-    uint32_t ago_ms; /* since the sender saw the member return */
+    bool was_kept;     /* the member never left the sender's ring */
+    bool was_removed;  /* a majority had removed it (owner_removals.h) */
+    bool had_majority; /* the sender, as the death ended */
+    uint32_t id;       /* echoed by NOTICE_ACK */
+    uint32_t ago_ms;   /* since the sender saw the member return */
 };
 
 struct update {

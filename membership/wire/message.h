@@ -32,13 +32,12 @@ enum message_type {
     MESSAGE_RING = 13, /* body in ring_wire.h */
     MESSAGE_KEYS,      /* handled by the runtime: core/roles/key_spread.h */
     MESSAGE_OFFER,
-    MESSAGE_SLOW = 16,            /* without a body: slow_reports.h */
-    MESSAGE_COMPARE,              /* comparison.h */
-    MESSAGE_LOCATE,               /* on streams only: seed_locator.h */
-    MESSAGE_TOPOLOGY,             /* body in ring_wire.h */
-    MESSAGE_DEPARTURE_QUERY = 23, /* body in older_lists.h */
-    MESSAGE_STORE = 24,           /* between two struct henge_transfers: core/roles/store_link.h */
-    MESSAGE_OWNERS = 25,          /* body in owners_wire.h */
+    MESSAGE_SLOW = 16,   /* without a body: slow_reports.h */
+    MESSAGE_COMPARE,     /* comparison.h */
+    MESSAGE_LOCATE,      /* on streams only: seed_locator.h */
+    MESSAGE_TOPOLOGY,    /* body in ring_wire.h */
+    MESSAGE_STORE = 24,  /* between two struct henge_transfers: core/roles/store_link.h */
+    MESSAGE_OWNERS = 25, /* body in owners_wire.h */
     /* Detector channel; bodies in probe_wire.h, which relies on this order. */
     MESSAGE_PING = 32,
     MESSAGE_ACK,

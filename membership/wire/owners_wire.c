@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include <string.h>
 
-enum { IS_SETTLED = 1, IS_MINORITY = 2, OMITS_LIST = 4, OMITS_NEWCOMERS = 8, IS_REPLY = 16 };
+enum { IS_MINORITY = 2, OMITS_LIST = 4, OMITS_NEWCOMERS = 8, IS_REPLY = 16 };
 enum { HAS_WEIGHT = 1, IS_CONFIRMED = 2, IS_REPLACED = 4, IS_AWAITED = 8 };
 enum {
     KIND_BITS = 3,
@@ -20,8 +20,7 @@ static void put_header(struct bytes_writer *writer, const struct wire_owners *me
                        size_t items_bytes) {
     bytes_put_u8(writer, message->kind);
     bytes_put_u8(writer,
-                 (uint8_t)((message->is_settled ? IS_SETTLED : 0) |
-                           (message->is_minority ? IS_MINORITY : 0) |
+                 (uint8_t)((message->is_minority ? IS_MINORITY : 0) |
                            (message->kind == OWNERS_PAGE && !message->has_list ? OMITS_LIST : 0) |
                            (message->omits_newcomers ? OMITS_NEWCOMERS : 0) |
                            (message->is_reply ? IS_REPLY : 0)));
@@ -86,7 +85,6 @@ static void get_summary(struct bytes_reader *reader, struct list_summary *summar
 bool wire_owners_get(struct bytes_reader *reader, struct wire_owners *message_out) {
     *message_out = (struct wire_owners){.kind = bytes_get_u8(reader)};
     const uint8_t flags = bytes_get_u8(reader);
-    message_out->is_settled = (flags & IS_SETTLED) != 0;
     message_out->is_minority = (flags & IS_MINORITY) != 0;
     message_out->has_list = (flags & OMITS_LIST) == 0;
     message_out->omits_newcomers = (flags & OMITS_NEWCOMERS) != 0;
@@ -96,8 +94,7 @@ bool wire_owners_get(struct bytes_reader *reader, struct wire_owners *message_ou
     message_out->next_cursor = bytes_get_u32(reader);
     const uint16_t items_bytes = bytes_get_u16(reader);
     const uint8_t *first_item = bytes_get(reader, items_bytes);
-    message_out->has_summary = bytes_left(reader) >= WIRE_SUMMARY_BYTES;
-    if (message_out->has_summary) {
+    if (message_out->kind == OWNERS_REQUEST || message_out->kind == OWNERS_PAGE) {
         get_summary(reader, &message_out->summary);
     }
     if (reader->failed) {

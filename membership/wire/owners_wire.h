@@ -2,13 +2,12 @@
  * owners that the member table lacks (owners/list_fetch.h). The conventions of wire.h apply.
  *
  *     u8   kind
- *     u8   in a page: bit 0: the sender has a majority, and nothing is in doubt; bit 1: it is in
- *          a minority; bit 2: the list is not wanted, and is omitted; bit 3: its newcomers are
+ *     u8   in a page: bit 1: the sender is in a minority; bit 2: the list is not wanted, and is
+ *          omitted; bit 3: its newcomers are
  *          in a request: bit 4: it follows a request of the receiver, which starts no other
  *     u32  only in a page: the number of voters, live or not; 0 until the sender has a list
  *     u32  cursor: where this page starts; 0 for the first
- *     u32  in a request: members that have been missing for fewer ms may be omitted
- *          in a page: the cursor of the next page, or 0 if there is none
+ *     u32  only in a page: the cursor of the next page, or 0 if there is none
  *     u16  bytes of all items
  *     ...  items, each:
  *          u8   kind
@@ -30,8 +29,8 @@
  *          u64  digest of the live owners, u64 of the votes
  *          u32  digest of the evictions, u32 of the records
  *
- * Release 0.6 sends no summary, and gets none. Unknown kinds, and trailing bytes of an item or the
- * message, belong to a later version and are skipped. */
+ * Unknown kinds, and trailing bytes of an item or the message, belong to a later version and are
+ * skipped. */
 #ifndef MEMBERSHIP_WIRE_OWNERS_WIRE_H
 #define MEMBERSHIP_WIRE_OWNERS_WIRE_H
 
@@ -46,13 +45,9 @@ enum owners_kind {
 
 struct wire_owners {
     uint8_t kind; /* enum owners_kind */
-    bool is_settled, is_minority, has_list, omits_newcomers, is_reply;
+    bool is_minority, has_list, omits_newcomers, is_reply;
     uint32_t voters;
-    uint32_t cursor;
-    union {
-        uint32_t age_min_ms, next_cursor;
-    };
-    bool has_summary; /* only set by wire_owners_get */
+    uint32_t cursor, next_cursor;
     struct list_summary summary;
 };
 

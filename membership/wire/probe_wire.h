@@ -52,7 +52,7 @@ struct vitals {
 };
 
 /* The second byte of the header of a PING or a direct ACK lets the receiver compare rings and
- * cluster-wide settings at no cost in size. Older releases send 0 and ignore it.
+ * cluster-wide settings at no cost in size.
  *
  *     bits 0..3  1..15, from the sender's ring fingerprint
  *     bits 4..7  from the hash of its cluster-wide settings

@@ -17,7 +17,7 @@ enum {
     UPDATE_HAS_PROOF = 16,
     UPDATE_HAS_AGE = 32,
     UPDATE_HAS_NOTICE = 64,
-    UPDATE_HAS_VOTERS = 128,
+    UPDATE_HAS_NOTICE_FLAGS = 128,
     NOTICE_WAS_KEPT = 1,
     NOTICE_STATES_MAJORITY = 2,
     NOTICE_HAD_MAJORITY = 4,
@@ -25,14 +25,15 @@ enum {
     DEATH_IS_REMOVED = 1,
     AGE_BYTES = 4,
     NOTICE_BYTES = 1 + 2 + 4 + 4,
-    VOTERS_BYTES = 2 + 1,
+    NOTICE_FLAGS_BYTES = 2 + 1,
     UPDATE_LENGTH_BYTES = 2,
     UPDATE_FIXED_BYTES = 1 + 4 + 1,
     UPDATE_BYTES_MAX =
         UPDATE_LENGTH_BYTES + UPDATE_FIXED_BYTES + 2 + RECORD_ENCODED_BYTES_MAX + 8 * REPORTERS_MAX
 };
 _Static_assert(RECORD_PROOF_BYTES <= 8 * REPORTERS_MAX, "no update has both");
-_Static_assert(AGE_BYTES + NOTICE_BYTES + VOTERS_BYTES <= 8 * REPORTERS_MAX, "no update has both");
+_Static_assert(AGE_BYTES + NOTICE_BYTES + NOTICE_FLAGS_BYTES <= 8 * REPORTERS_MAX,
+               "no update has both");
 _Static_assert(MESSAGE_HEADER_BYTES + WIRE_RECORDS_BYTES + UPDATE_BYTES_MAX <= MESSAGE_BYTES_MAX,
                "the largest record with its suspicion must fit into one message");
 _Static_assert(MESSAGE_HEADER_BYTES + WIRE_RECORDS_BYTES + UPDATE_BYTES_MAX <=
@@ -42,10 +43,6 @@ _Static_assert(MESSAGE_HEADER_BYTES + WIRE_JOIN_REPLY_BYTES + UPDATE_LENGTH_BYTE
                        UPDATE_FIXED_BYTES + 2 <=
                    RECORD_MESSAGE_BYTES,
                "RECORD_MESSAGE_BYTES covers the overhead of a join reply");
-
-static bool has_voters(const struct update *update) {
-    return update->notice.kind != NOTICE_NONE && update->notice.has_voters;
-}
 
 static bool may_have_death_flags(const struct update *update) {
     return update->liveness.status == HENGE_DEAD && update->notice.kind == NOTICE_NONE;
@@ -62,8 +59,8 @@ size_t wire_update_bytes(const struct update *update) {
                                                          : 0;
     return UPDATE_LENGTH_BYTES + UPDATE_FIXED_BYTES + subject +
            8 * (size_t)update->reporters_count + proof + (update->has_age ? AGE_BYTES : 0) +
-           (update->notice.kind != NOTICE_NONE ? NOTICE_BYTES : 0) +
-           (has_voters(update) ? VOTERS_BYTES : 0) + has_death_flags(update);
+           (update->notice.kind != NOTICE_NONE ? NOTICE_BYTES + NOTICE_FLAGS_BYTES : 0) +
+           has_death_flags(update);
 }
 
 static void put_age_and_notice(struct bytes_writer *writer, const struct update *update) {
@@ -72,17 +69,14 @@ static void put_age_and_notice(struct bytes_writer *writer, const struct update 
     }
     if (update->notice.kind != NOTICE_NONE) {
         bytes_put_u8(writer, update->notice.kind);
-        bytes_put_u16(writer, update->notice.side);
+        bytes_put_u16(writer, 0);
         bytes_put_u32(writer, update->notice.id);
         bytes_put_u32(writer, update->notice.ago_ms);
-    }
-    if (has_voters(update)) {
-        bytes_put_u16(writer, update->notice.voters);
-        bytes_put_u8(writer,
-                     (uint8_t)((update->notice.was_kept ? NOTICE_WAS_KEPT : 0) |
-                               (update->notice.states_majority ? NOTICE_STATES_MAJORITY : 0) |
-                               (update->notice.had_majority ? NOTICE_HAD_MAJORITY : 0) |
-                               (update->notice.was_removed ? NOTICE_WAS_REMOVED : 0)));
+        bytes_put_u16(writer, 0);
+        bytes_put_u8(writer, (uint8_t)((update->notice.was_kept ? NOTICE_WAS_KEPT : 0) |
+                                       NOTICE_STATES_MAJORITY |
+                                       (update->notice.had_majority ? NOTICE_HAD_MAJORITY : 0) |
+                                       (update->notice.was_removed ? NOTICE_WAS_REMOVED : 0)));
     }
 }
 
@@ -91,8 +85,7 @@ void wire_update_put(struct bytes_writer *writer, const struct update *update) {
     bytes_put_u16(writer, (uint16_t)(wire_update_bytes(update) - UPDATE_LENGTH_BYTES));
     uint8_t kind = update->liveness.status;
     kind |= update->has_age ? UPDATE_HAS_AGE : 0;
-    kind |= update->notice.kind != NOTICE_NONE ? UPDATE_HAS_NOTICE : 0;
-    kind |= has_voters(update) ? UPDATE_HAS_VOTERS : 0;
+    kind |= update->notice.kind != NOTICE_NONE ? UPDATE_HAS_NOTICE | UPDATE_HAS_NOTICE_FLAGS : 0;
     if (update->proof.kind == PROOF_OWNER) {
         kind |= UPDATE_HAS_PROOF;
     } else if (update->proof.kind == PROOF_EVICTED) {
@@ -181,7 +174,7 @@ static void get_proof(struct bytes_reader *item, uint8_t kind, struct update *up
     }
 }
 
-/* Older releases ignore these bits, so a bit without its field is not malformed. */
+/* A bit without its field is not malformed. */
 static void get_age_and_notice(struct bytes_reader *item, uint8_t kind, struct update *update) {
     if ((kind & UPDATE_HAS_AGE) != 0 && bytes_left(item) >= AGE_BYTES) {
         update->has_age = true;
@@ -189,15 +182,15 @@ static void get_age_and_notice(struct bytes_reader *item, uint8_t kind, struct u
     }
     if ((kind & UPDATE_HAS_NOTICE) != 0 && bytes_left(item) >= NOTICE_BYTES) {
         update->notice.kind = bytes_get_u8(item);
-        update->notice.side = bytes_get_u16(item);
+        (void)bytes_get_u16(item);
         update->notice.id = bytes_get_u32(item);
         update->notice.ago_ms = bytes_get_u32(item);
-        update->notice.has_voters =
-            (kind & UPDATE_HAS_VOTERS) != 0 && bytes_left(item) >= VOTERS_BYTES;
-        update->notice.voters = update->notice.has_voters ? bytes_get_u16(item) : 0;
-        const uint8_t flags = update->notice.has_voters ? bytes_get_u8(item) : 0;
+        uint8_t flags = 0;
+        if ((kind & UPDATE_HAS_NOTICE_FLAGS) != 0 && bytes_left(item) >= NOTICE_FLAGS_BYTES) {
+            (void)bytes_get_u16(item);
+            flags = bytes_get_u8(item);
+        }
         update->notice.was_kept = (flags & NOTICE_WAS_KEPT) != 0;
-        update->notice.states_majority = (flags & NOTICE_STATES_MAJORITY) != 0;
         update->notice.had_majority = (flags & NOTICE_HAD_MAJORITY) != 0;
         update->notice.was_removed = (flags & NOTICE_WAS_REMOVED) != 0;
     }

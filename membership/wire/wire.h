@@ -21,7 +21,7 @@
  *
  *     u16  bytes that follow
  *     u8   bits 0..1 status; bit 2 a record follows; bit 3 evicted; bit 4 a proof follows;
- *          bit 5 an age follows; bit 6 a notice follows; bit 7 its voters follow
+ *          bit 5 an age follows; bit 6 a notice follows; bit 7 its flags follow
  *          bit 2 set:    u16 record bytes, record
  *          bit 2 clear:  u64 name hash, u64 generation
  *     u32  version
@@ -30,10 +30,10 @@
  *          bit 3 set:    u64 name hash of the member on which the eviction was issued;
  *                        may be absent
  *          bit 5 set:    u32 ms for which the sender has considered the member dead or evicted
- *          bit 6 set:    u8 kind, u16 side, u32 id, u32 ms since the member returned
- *          bit 7 set:    u16 voters, u8 flags; only with bit 6. Flag 1: the sender's ring kept the
- *                        member; 2: the next flag is valid; 4: the sender had a majority;
- *                        8: a majority had removed the member
+ *          bit 6 set:    u8 kind, u16 0, u32 id, u32 ms since the member returned
+ *          bit 7 set:    u16 0, u8 flags; only with bit 6. Flag 1: the sender's ring kept the
+ *                        member; 2: always set; 4: the sender had a majority; 8: a majority had
+ *                        removed the member
  *     u8   only with DEAD and without bit 6, and absent if 0. Flag 1: the member is removed
  *
  * Trailing bytes belong to a later version and are skipped. */
@@ -209,8 +209,8 @@ bool wire_offer_get(struct bytes_reader *reader, struct wire_offer *offer_out);
  *          With bit 2: CLAIM_TERMS_END_MS minus its term
  *     16   boot id
  *
- * Releases up to 0.6.0 ignore bit 2, and yield to the lower seniority. A successor's is below any
- * date on which they can have started, and falls as the term rises, so they order claims alike. */
+ * A successor's seniority is below any date on which a process can have started, and falls as the
+ * term rises. */
 enum { CLAIM_IS_SETTLED = 1, CLAIM_HAS_YIELDED = 2, CLAIM_IS_SUCCESSOR = 4 };
 #define CLAIM_TERMS_END_MS UINT64_C(3500000000000) /* in 2080 */
 

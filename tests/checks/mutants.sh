@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# mutants.sh TEST ...: every mutant of base/mutant.h needs a row in tests/sim/mutants.c,
-# stability_mutants.c or tests/compat/lists.sh, or one of these tests, which are named after the mutant
+# mutants.sh TEST ...: every mutant of base/mutant.h needs a row in tests/sim/mutants.c or
+# stability_mutants.c, or one of these tests, which are named after the mutant
 # that they switch on.
 # shellcheck source=/dev/null disable=SC2154 # common.sh sets top and scratch
 . "$(dirname "$0")/common.sh"
@@ -12,7 +12,6 @@ check() {
     untested=$(sed -n 's/^ *MUTANT_\([A-Z0-9_]*\),.*/\1/p' "$header" | grep -vixFf <(
         sed -n 's/^ *BUG(\([A-Z0-9_]*\),.*/\1/p' "$top/tests/sim/mutants.c"
         sed -n 's/^ *{MUTANT_\([A-Z0-9_]*\),.*/\1/p' "$top/tests/sim/stability_mutants.c"
-        sed -n 's/^MUTANT_\([A-Z0-9_]*\) .*/\1/p' "$top/tests/compat/lists.sh"
         printf '%s\n' "$@" | sed -nE 's/^(data_oracle_finds_(replica_)?|replica_finds_|majority_finds_|quorum_finds_)//p'
     )) || true
     if [ -n "$untested" ]; then

@@ -40,16 +40,8 @@ henge_test_program(mixed_cluster mixed/library.c mixed/member.c mixed/mixed_clus
 target_link_libraries(mixed_cluster PRIVATE sim_runs simulation ${CMAKE_DL_LIBS})
 add_dependencies(mixed_cluster henge_shared henge_sim)
 
-# Lists of owners next to 0.6.0, whose exchange differs from today's.
-henge_test_program(test_mixed_lists mixed/fleet.c mixed/test_mixed_lists.c
-    ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c)
-henge_link_mutants(test_mixed_lists runtime node membership)
-target_compile_definitions(test_mixed_lists PRIVATE HENGE_MUTANTS=1)
-target_link_libraries(test_mixed_lists PRIVATE simulation PkgConfig::CRITERION ${CMAKE_DL_LIBS})
-set_target_properties(test_mixed_lists PROPERTIES EXCLUDE_FROM_ALL ON)
-add_dependencies(integration_tests test_mixed_lists)
-henge_integration_test(compat_lists TIER ci SCRIPT lists.sh
-    ARGUMENTS ${PROJECT_BINARY_DIR} 063dab0 $<TARGET_FILE:test_mixed_lists> TIMEOUT 900)
+henge_test_program(test_mixed_lists mixed/fleet.c mixed/test_mixed_lists.c)
+target_link_libraries(test_mixed_lists PRIVATE runtime simulation PkgConfig::CRITERION ${CMAKE_DL_LIBS})
 
 henge_compat_test(build released)
 henge_compat_test(programs programs.sh NEEDS henge_admin_shared)
@@ -57,6 +49,7 @@ henge_compat_test(applications applications.py NEEDS example_kv)
 henge_compat_test(daemons daemons.sh WAITS 50
     ARGUMENTS $<TARGET_FILE:test_compat> ${HENGE_RESULTS}/compat_daemons.tap)
 henge_compat_test(tokens tokens.py WAITS 10)
+henge_compat_test(lists lists.sh NEEDS test_mixed_lists ARGUMENTS $<TARGET_FILE:test_mixed_lists>)
 henge_compat_test(messengers messengers.sh NEEDS henge_shared)
 henge_compat_test(oracle oracle.sh NEEDS data_oracle)
 henge_compat_test(stability stability.sh NEEDS mixed_cluster)

@@ -17,7 +17,7 @@
 static bool get_summary(const uint8_t *data, size_t size, struct list_summary *summary_out) {
     struct bytes_reader reader = bytes_reader_of(data, size);
     struct wire_owners message;
-    if (!wire_owners_get(&reader, &message) || !message.has_summary) {
+    if (!wire_owners_get(&reader, &message) || message.kind > OWNERS_PAGE) {
         return false;
     }
     *summary_out = message.summary;

@@ -98,9 +98,8 @@ static void put(struct bytes_writer *writer, const struct comparison *comparison
     }
     if ((flags & COMPARE_HAS_DEAD_OWNERS) != 0) {
         bytes_put_u64(writer, dead_owners_digest(state));
-        const struct list_age age = dead_owners_age(state);
-        bytes_put_u64(writer, age.confirmed_ms);
-        bytes_put_u64(writer, age.founded_ms);
+        bytes_put_u64(writer, UINT64_MAX); /* two reserved fields, which 0.7.0 requires */
+        bytes_put_u64(writer, UINT64_MAX);
     }
 }
 
@@ -172,8 +171,6 @@ uint32_t comparison_receive(struct comparison *comparison, struct node_state *st
                                       .lists_dead_owners = (flags & COMPARE_HAS_DEAD_OWNERS) != 0};
     if (compared_out->lists_dead_owners) {
         compared_out->dead_owners = bytes_get_u64(&incoming->reader);
-        compared_out->list_age.confirmed_ms = bytes_get_u64(&incoming->reader);
-        compared_out->list_age.founded_ms = bytes_get_u64(&incoming->reader);
     }
     /* Streams carry no COMPARE, and a node that has left has no ring worth comparing. */
     if (!incoming_validate(state, incoming, !incoming->reader.failed) ||
@@ -216,6 +213,18 @@ static uint32_t next_slot(struct comparison *comparison, const struct node_state
     return wanted;
 }
 
+static void ask(const struct comparison *comparison, struct node_state *state, uint32_t slot) {
+    const struct member *member = member_at(state, slot);
+    if (member->record == NULL || member->status >= HENGE_DEAD || !node_state_is_active(state)) {
+        return;
+    }
+    struct bytes_writer writer = message_begin(state, MESSAGE_COMPARE);
+    if (writer.start != NULL) {
+        put(&writer, comparison, state, 0);
+        (void)message_commit(state, &writer, &member->record->address, member_generation(member));
+    }
+}
+
 void comparison_step(struct comparison *comparison, struct node_state *state) {
     for (uint32_t i = comparison->count; i-- > 0;) {
         if (is_outdated(comparison, state, &comparison->differences[i])) {
@@ -226,19 +235,7 @@ void comparison_step(struct comparison *comparison, struct node_state *state) {
         return;
     }
     comparison->next_ns = state->now_ns + node_state_scaled_ns(state, periods_ns(state, 1));
-    comparison_ask(comparison, state, next_slot(comparison, state));
-}
-
-void comparison_ask(const struct comparison *comparison, struct node_state *state, uint32_t slot) {
-    const struct member *member = member_at(state, slot);
-    if (member->record == NULL || member->status >= HENGE_DEAD || !node_state_is_active(state)) {
-        return;
-    }
-    struct bytes_writer writer = message_begin(state, MESSAGE_COMPARE);
-    if (writer.start != NULL) {
-        put(&writer, comparison, state, 0);
-        (void)message_commit(state, &writer, &member->record->address, member_generation(member));
-    }
+    ask(comparison, state, next_slot(comparison, state));
 }
 
 uint64_t comparison_deadline(const struct comparison *comparison) {

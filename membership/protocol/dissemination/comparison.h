@@ -3,8 +3,7 @@
  *
  * Every PING and ACK carries a short checksum of both (probe_wire.h). After a mismatch the two
  * members exchange the full values in a COMPARE. Nothing is sent while all members agree, and at
- * most one request per period otherwise. Members of older releases send no checksum and are never
- * asked. Gossip thread only. */
+ * most one request per period otherwise. Gossip thread only. */
 #ifndef MEMBERSHIP_PROTOCOL_DISSEMINATION_COMPARISON_H
 #define MEMBERSHIP_PROTOCOL_DISSEMINATION_COMPARISON_H
 
@@ -48,12 +47,11 @@ struct comparison {
     struct difference *differences; /* DIFFERENCES_MAX; NULL until a member differs */
 };
 
-/* What a peer's COMPARE says. The last three fields are for the list of owners. */
+/* What a peer's COMPARE says. The last two fields are for the list of owners. */
 struct compared {
     bool has_other_ring;
     bool lists_dead_owners;
     uint64_t dead_owners; /* dead_owners_digest */
-    struct list_age list_age;
 };
 
 void comparison_deinit(struct comparison *comparison, const struct node_state *state);
@@ -63,8 +61,6 @@ bool comparison_is_ring_settled(const struct comparison *comparison,
 /* A probe has shown that the ring or the settings of this member differ. */
 void comparison_mismatch(struct comparison *comparison, const struct node_state *state,
                          uint32_t slot, bool is_ring_mismatch);
-/* Sends a COMPARE to this member now, if it is live. */
-void comparison_ask(const struct comparison *comparison, struct node_state *state, uint32_t slot);
 /* Handles and answers a COMPARE. Returns the sender's slot, or NO_SLOT if it was ignored. */
 uint32_t comparison_receive(struct comparison *comparison, struct node_state *state,
                             struct incoming_message *incoming, struct compared *compared_out);

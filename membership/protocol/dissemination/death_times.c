@@ -57,7 +57,7 @@ void death_times_receive(struct death_times *times, struct node_state *state,
                          const struct pulls *pulls, const struct update *update,
                          const struct incoming_message *incoming) {
     const bool is_asked = pull_is_answer(pulls, state, PULL_FOR_DEATHS, incoming);
-    /* The sender is catching up itself, or is an older release. Another member may know the age. */
+    /* The sender is catching up itself. Another member may know the age. */
     if (!update->has_age) {
         times->is_unsettled |= is_asked;
         if (times->tries_left == 0 && is_join_table(state, pulls, incoming)) {

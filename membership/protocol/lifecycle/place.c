@@ -80,10 +80,7 @@ void place_undo_resumption(struct ring_place *place, const struct node_state *st
 }
 
 static bool is_reduced(const struct record_fields *fields) {
-    struct henge_version version;
-    return boot_id_version(fields->boot_id, &version) &&
-           (version.features & HENGE_FEATURE_HEALTH) != 0 &&
-           (fields->payload_version & MARK_REDUCED) != 0;
+    return (fields->payload_version & MARK_REDUCED) != 0;
 }
 
 static bool has_place(const struct record_fields *fields) {
@@ -152,8 +149,8 @@ static uint8_t ring_state_of(const struct ring_place *place, bool is_held) {
     return is_joining && place->wanted == HENGE_RING_ACTIVE ? HENGE_RING_JOINING : place->wanted;
 }
 
-/* A peer of an older release offers the predecessor's place to a DRAINING record only if the token
- * choices differ (resumption.h). Without a weight they place no token, so any others will do. */
+/* A peer offers the predecessor's place to a DRAINING record only if the token choices differ
+ * (resumption.h). Without a weight they place no token, so any others will do. */
 bool place_hides_choices(const struct ring_place *place, const struct record_fields *fields) {
     return place->drains_without_place && resumption_is_provisional(fields->payload_version);
 }

@@ -8,7 +8,7 @@
  *
  * A node gains a place only by becoming ACTIVE, or by taking over its predecessor's
  * (resumption.h). It loses its place when the cluster goes on without it. Both forms of DRAINING
- * hand off their data, and every release computes the same rings from them. docs/lifecycle.md has
+ * hand off their data. docs/lifecycle.md has
  * the whole state machine. Gossip thread only. */
 #ifndef MEMBERSHIP_PROTOCOL_LIFECYCLE_PLACE_H
 #define MEMBERSHIP_PROTOCOL_LIFECYCLE_PLACE_H

@@ -12,7 +12,7 @@
  *       |-- final record: ACTIVE, same tokens >|   merged and gossiped
  *
  * The exchange is stateless. If a packet is lost, anti-entropy delivers the provisional record
- * again. The mark is a range of payload versions, which every release forwards unchanged. Gossip
+ * again. The mark is a range of payload versions. Gossip
  * thread only. */
 #ifndef MEMBERSHIP_PROTOCOL_LIFECYCLE_RESUMPTION_H
 #define MEMBERSHIP_PROTOCOL_LIFECYCLE_RESUMPTION_H

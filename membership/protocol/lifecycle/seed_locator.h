@@ -4,8 +4,8 @@
  * itself, and every retry keeps that flow alive. Each stream is a new flow and so reaches another
  * backend. The joining node then sends its JOIN to that member directly.
  *
- * A LOCATE changes nothing on the member that answers it, so it needs no replay protection. Older
- * releases do not answer. Gossip thread only. */
+ * A LOCATE changes nothing on the member that answers it, so it needs no replay protection.
+ * Gossip thread only. */
 #ifndef MEMBERSHIP_PROTOCOL_LIFECYCLE_SEED_LOCATOR_H
 #define MEMBERSHIP_PROTOCOL_LIFECYCLE_SEED_LOCATOR_H
 

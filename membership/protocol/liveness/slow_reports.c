@@ -1,7 +1,6 @@
 /* slow_reports.c - see slow_reports.h. */
 #include "membership/protocol/liveness/slow_reports.h"
 #include "membership/state/node_state.h"
-#include "membership/state/record_marks.h"
 
 void slow_reports_deinit(struct slow_reports *reports, const struct node_state *state) {
     memory_release(state->memory, reports->last, SLOW_REPORTS * sizeof(*reports->last),
@@ -48,12 +47,8 @@ void slow_reports_receive(struct slow_reports *reports, struct node_state *state
     }
 }
 
-bool slow_reports_note(struct slow_reports *reports, const struct node_state *state,
-                       uint32_t slot) {
-    const bool is_supported =
-        (record_features(member_at(state, slot)->record) & HENGE_FEATURE_HEALTH) != 0;
-    reports->due_slot = is_supported ? slot : 0;
-    return is_supported;
+void slow_reports_note(struct slow_reports *reports, uint32_t slot) {
+    reports->due_slot = slot;
 }
 
 /* If the outbox is full the report is dropped, since more will follow. */

@@ -30,8 +30,8 @@ struct slow_reports {
 };
 
 void slow_reports_deinit(struct slow_reports *reports, const struct node_state *state);
-/* The member in this slot has replied late. Returns true if the next step will notify it. */
-bool slow_reports_note(struct slow_reports *reports, const struct node_state *state, uint32_t slot);
+/* The member in this slot has replied late. The next step notifies it. */
+void slow_reports_note(struct slow_reports *reports, uint32_t slot);
 void slow_reports_receive(struct slow_reports *reports, struct node_state *state,
                           const struct incoming_message *incoming);
 /* Sends the pending report. Returns true if is_found_slow has changed and the record must be

@@ -1,32 +1,27 @@
 /* quiet_healing.c - see quiet_healing.h. */
 #include "membership/protocol/partitions/quiet_healing.h"
 #include "membership/protocol/liveness/challenge.h"
-#include "membership/protocol/partitions/older_peers.h"
 #include "membership/state/isolation.h"
 #include "membership/state/suspicion.h"
 
 void quiet_healing_returned(struct quiet_healing *healing, const struct node_state *state,
-                            uint32_t slot, const struct member_transition *transition) {
+                            const struct member_transition *transition) {
     /* After a short partition, the other side's suspicions are still spreading. */
     if (!transition_ends_death(transition) && transition->before_age_ns < suspicion_min_ns(state)) {
         return;
     }
     if (state->now_ns >= healing->until_ns) {
         healing->returned = 0;
-        healing->has_older_member = false;
     }
     healing->until_ns = state->now_ns + HEALING_PERIODS * state->settings.probe_period_ns;
     healing->returned++;
-    healing->has_older_member |= older_peer_needs_flood(member_at(state, slot)->record);
 }
 
 uint32_t quiet_healing_members(const struct quiet_healing *healing,
                                const struct node_state *state) {
     const bool is_small =
         healing->returned + state->table.statuses[HENGE_DEAD] <= QUIET_RETURNS_MAX;
-    return state->now_ns < healing->until_ns && is_small && !healing->has_older_member
-               ? healing->returned
-               : 0;
+    return state->now_ns < healing->until_ns && is_small ? healing->returned : 0;
 }
 
 static bool has_lasted(const struct node_state *state, uint64_t duration_ns) {

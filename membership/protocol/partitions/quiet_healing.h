@@ -10,9 +10,9 @@
  *   and slower gossip would preempt fewer of their challenges.
  *
  * The rack does not depend on that wave. It pulls the members that it considers dead, and
- * challenges its suspects. Releases up to 0.6 do not challenge, so the return of one
- * of those keeps the flood. So does that of more than QUIET_RETURNS_MAX members, whose records
- * exceed what gossip can carry: a node that missed the wave would wait for several SYNCs.
+ * challenges its suspects. The return of more than QUIET_RETURNS_MAX members keeps the flood. Their
+ * records exceed what gossip can carry, so a node that missed the wave would wait for several
+ * SYNCs.
  *
  * At other times a refutation races its suspicion, and every node that it reaches first is one that
  * never flags the member. That is worth a flood, and it also applies to a partition that ends
@@ -33,14 +33,13 @@ enum { HEALING_PERIODS = 5, QUIET_RETURNS_MAX = 128 };
 struct quiet_healing {
     uint64_t until_ns;
     uint32_t returned;      /* members, in the healing that lasts until then */
-    bool has_older_member;  /* one of them depends on the flood */
     uint64_t challenged_ns; /* when this node last began to challenge its suspects, or 0 */
     uint32_t unchallenged;  /* the suspicions with a lower ID are still to be challenged */
 };
 
 /* The member in `slot` has returned, after this node had lost contact with it. */
 void quiet_healing_returned(struct quiet_healing *healing, const struct node_state *state,
-                            uint32_t slot, const struct member_transition *transition);
+                            const struct member_transition *transition);
 /* The number of members that have just returned, or 0 if gossip must not be reduced now. */
 uint32_t quiet_healing_members(const struct quiet_healing *healing, const struct node_state *state);
 

@@ -1,7 +1,6 @@
 /* return_notice.c - see return_notice.h. */
 #include "membership/protocol/partitions/return_notice.h"
 #include "base/min_max.h"
-#include "membership/protocol/partitions/older_peers.h"
 #include "membership/state/node_state.h"
 #include <string.h>
 
@@ -55,7 +54,6 @@ void return_notices_add(struct return_notices *notices, struct node_state *state
     entry->was_kept &= earlier_ms == 0;
     entry->was_removed |= was_removed;
     entry->had_majority |= had_majority;
-    entry->tries = 0;
     entry->doublings = doublings;
     entry->returned_ns = state->now_ns;
     entry->due_ns = state->now_ns +
@@ -107,7 +105,7 @@ static const struct member *recipient(const struct node_state *state,
 
 static void transmit(struct return_notice *notice, struct node_state *state,
                      const struct henge_address *address) {
-    struct update update = {
+    const struct update update = {
         .name_hash = notice->name_hash,
         .liveness = notice->liveness,
         .has_age = true,
@@ -116,17 +114,12 @@ static void transmit(struct return_notice *notice, struct node_state *state,
                    .was_kept = notice->was_kept,
                    .was_removed = notice->was_removed,
                    .had_majority = notice->had_majority,
-                   .states_majority = true,
-                   .has_voters = true,
-                   .voters = notice->had_majority ? notice->quorum : 1,
                    .id = id_of(notice),
                    .ago_ms = update_age_ms(state->now_ns - notice->returned_ns)}};
-    older_peers_complete_notice(state, &update);
     if (token_bucket_take(&state->notices, state->now_ns) &&
         message_send_update(state, &update, address)) {
         notice->due_ns = state->now_ns + (state->settings.probe_period_ns / 4 << notice->doublings);
         notice->doublings = (uint8_t)min_of(notice->doublings + 1, (int)RETURN_NOTICE_DOUBLINGS);
-        notice->tries = (uint8_t)min_of(notice->tries + 1, RETURN_NOTICE_TRIES);
     } else {
         notice->due_ns = state->now_ns + NS_PER_S / NOTICES_PER_S;
     }
@@ -176,15 +169,10 @@ void return_notices_step(struct return_notices *notices, struct node_state *stat
             continue;
         }
         const struct member *member = recipient(state, notice);
-        if (member != NULL && node_state_is_active(state)) {
-            transmit_within_budget(notice, state, member);
-        }
-        if (member == NULL ||
-            (notice->tries == RETURN_NOTICE_TRIES &&
-             older_peer_may_not_acknowledge(member->record)) ||
-            !node_state_is_active(state)) {
+        if (member == NULL || !node_state_is_active(state)) {
             drop(notices, state, notice);
         } else {
+            transmit_within_budget(notice, state, member);
             due_ns = time_earlier(due_ns, notice->due_ns);
         }
     }

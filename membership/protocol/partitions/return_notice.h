@@ -11,10 +11,10 @@
 
 #include "membership/protocol/exchange/message_io.h"
 
-/* A member can return through a third party while its link to this node stays broken, so only a
- * member that may never acknowledge gets a limited number of tries. The interval doubles from a
- * quarter of a period to eight periods, and is no longer while the notice waits for the budget. */
-enum { RETURN_NOTICE_TRIES = 8, RETURN_NOTICE_DOUBLINGS = 5 };
+/* A member can return through a third party while its link to this node stays broken, so there is
+ * no limit on the tries. The interval doubles from a quarter of a period to eight periods, and is
+ * no longer while the notice waits for the budget. */
+enum { RETURN_NOTICE_DOUBLINGS = 5 };
 
 struct return_notice {
     uint64_t name_hash;
@@ -22,10 +22,9 @@ struct return_notice {
     uint64_t returned_ns;
     uint64_t due_ns;
     uint32_t dead_ms;
-    uint16_t quorum; /* the smallest majority of this node's list of owners */
-    uint8_t kind;    /* NOTICE_RETURNED or NOTICE_FOUND */
+    uint8_t kind; /* NOTICE_RETURNED or NOTICE_FOUND */
     bool was_kept, was_removed, had_majority;
-    uint8_t tries, doublings;
+    uint8_t doublings;
 };
 
 struct return_notices {
@@ -35,7 +34,7 @@ struct return_notices {
 };
 
 void return_notices_deinit(struct return_notices *notices, const struct node_state *state);
-/* Schedules a notice. The caller sets all fields but returned_ns, due_ns, tries and doublings. */
+/* Schedules a notice. The caller sets all fields but returned_ns, due_ns and doublings. */
 void return_notices_add(struct return_notices *notices, struct node_state *state,
                         const struct return_notice *notice);
 /* Acknowledges a notice about this node. */

@@ -11,8 +11,7 @@
  * ring replies with its version. A ring therefore also reaches members that were down or
  * partitioned, or lost the datagrams. A joining member is notified by its seed.
  *
- * Nothing is sent until the first ring is installed. The earliest release ignores RING, and counts
- * it as an unknown type. */
+ * Nothing is sent until the first ring is installed. */
 #ifndef MEMBERSHIP_PROTOCOL_PLACEMENT_RING_SPREAD_H
 #define MEMBERSHIP_PROTOCOL_PLACEMENT_RING_SPREAD_H
 

@@ -203,21 +203,6 @@ void fleet_start(unsigned set, int seed) {
     }
 }
 
-void fleet_start_awaiting(int host, unsigned awaited) {
-    struct henge_down_member members[HOSTS_MAX];
-    size_t count = 0;
-    FOR_EACH(member, awaited) {
-        members[count] = (struct henge_down_member){.size_bytes = sizeof(*members),
-                                                    .address = simnet_address((uint32_t)member),
-                                                    .generation = wall_ms(NULL),
-                                                    .cause = HENGE_CAUSE_MISSING};
-        name_of(member, members[count++].name);
-    }
-    boot(host);
-    cr_assert_eq(CALL(host, down_members_restore)(fleet.machines[host].node, members, count),
-                 HENGE_OK);
-}
-
 void fleet_crash(unsigned set) {
     FOR_EACH(host, set) {
         struct machine *machine = &fleet.machines[host];
@@ -225,22 +210,6 @@ void fleet_crash(unsigned set) {
         machine->runtime = NULL; /* nothing is sent while it exits */
         CALL(host, node_destroy)(machine->node);
         CALL(host, runtime_destroy)(runtime);
-    }
-}
-
-void fleet_leave(unsigned set) {
-    FOR_EACH(host, set) {
-        cr_assert_eq(CALL(host, node_leave)(fleet.machines[host].node, 0), HENGE_TIMEOUT);
-        fleet_run(2 * SECOND);
-        fleet_crash(HOST(host));
-    }
-}
-
-void fleet_evict(int host, unsigned set) {
-    char name[HENGE_NAME_BYTES];
-    FOR_EACH(member, set) {
-        name_of(member, name);
-        cr_assert_eq(CALL(host, node_evict)(fleet.machines[host].node, name), HENGE_OK);
     }
 }
 

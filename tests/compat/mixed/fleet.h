@@ -19,12 +19,8 @@ void fleet_run(uint64_t ms);
 
 /* Starts each host, and lets it join through `seed`. */
 void fleet_start(unsigned set, int seed);
-/* Starts a host alone, as if it had saved the hosts of `awaited` as live members. */
-void fleet_start_awaiting(int host, unsigned awaited);
 void fleet_join(int host, int seed);
 void fleet_crash(unsigned set);
-void fleet_leave(unsigned set);
-void fleet_evict(int host, unsigned set);
 /* Hosts reach each other only on the same side. All start on side 0. */
 void fleet_move(unsigned set, int side);
 

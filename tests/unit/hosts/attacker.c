@@ -44,7 +44,7 @@ void attack_begin(int count) {
 void attack_begin_guarded(int count) {
     hosts_begin(1);
     for (int i = 0; i < HOSTS_MAX; i++) {
-        hosts[i].config.require_replay_protection = hosts[i].config.verify_members = 1;
+        hosts[i].config.verify_members = 1;
         hosts[i].config.exchange_keys = 0;
     }
     begin(count);

@@ -126,7 +126,7 @@ Test(replay, of_a_stream_gets_no_byte) {
     cr_expect_eq(host_stats(0).packets_refused_replay + host_stats(1).packets_refused_replay, 1);
 }
 
-/* As the versions without replay protection seal it. */
+/* Seals it again without a run ID. */
 static struct host_datagram unprotected(struct host_datagram datagram) {
     struct seal_opened opened;
     struct seal_keyring keyring;
@@ -138,16 +138,11 @@ static struct host_datagram unprotected(struct host_datagram datagram) {
     return datagram;
 }
 
-Test(replay, of_an_old_version_is_answered_unless_protection_is_required) {
+Test(replay, of_an_old_version_is_never_answered) {
     attack_begin(2);
-    const struct host_datagram join = unprotected(recorded(MESSAGE_JOIN, 1, 0, 0));
-    attack_send(join, ATTACKER, 0);
-    cr_expect_eq(attacker.answers, 1);
-    cr_expect_eq(host_stats(0).packets_unprotected, 1);
-    hosts[2].config.require_replay_protection = 1;
     attack_add_host(2);
-    attack_send(join, ATTACKER, 2);
-    cr_expect_eq(attacker.answers, 1);
+    attack_send(unprotected(recorded(MESSAGE_JOIN, 1, 0, 0)), ATTACKER, 2);
+    cr_expect_eq(attacker.answers, 0);
     cr_expect_eq(host_stats(2).packets_refused_old_version, 1);
     cr_expect(hosts_settle());
 }

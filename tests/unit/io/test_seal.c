@@ -288,18 +288,6 @@ Test(seal, the_counter_follows_the_wall_clock_forwards_only_and_stays_below_the_
               sender.counter < INT64_MAX - NS_PER_S * 1000000000);
 }
 
-Test(seal, a_packet_without_a_run_names_no_receiver) {
-    const struct seal_keyring keyed = keyring_of(key_of(1), "cluster");
-    struct seal_sender sender = sender_of();
-    uint8_t packet[PACKET_BYTES_MAX];
-    struct seal_opened opened;
-    const size_t bytes =
-        seal_close(&keyed, &sender, &(struct seal_envelope){.receiver = 5}, packet, 0);
-    cr_assert_arr_eq(packet + 12, sender.random, SEAL_BOOT_BYTES);
-    cr_assert(seal_open(&keyed, packet, bytes, &opened));
-    cr_assert(opened.envelope.run == 0 && opened.envelope.receiver == 0 && opened.counter == 1);
-}
-
 Test(seal, the_same_payload_is_sealed_differently_each_time) {
     struct seal_keyring keyed = keyring_of(key_of(1), "cluster");
     struct seal_sender sender = sender_of();

@@ -215,6 +215,8 @@ STREAM_CASE(an_answer_counts_only_when_it_is_whole) {
     uint8_t frames[2 * FRAME_BYTES_MAX];
     for (int cut = 0; cut < 4; cut++) {
         struct stream_world *world = stream_world_create(kind);
+        world->frame_run = STREAM_WORLD_RUN;
+        world->frame_receiver = (uint32_t)world->sender.counter + 3; /* the request's counter */
         size_t first = frame_make(world, &world->keyring, 0, frames);
         size_t both = first + frame_make(world, &world->keyring, 1, frames + first);
         const size_t sizes[] = {both, both - 1, first + 1, 0};

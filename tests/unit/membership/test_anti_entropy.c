@@ -144,12 +144,12 @@ Test(repair, a_record_larger_than_ones_own_datagrams_is_handed_on_all_the_same) 
     cr_assert_eq(membership_set_payload(owner, &fields, cluster->now_ns), HENGE_OK);
     cluster->nodes[0].is_dirty = true;
     cluster_run(cluster, 30 * NS_PER_S); /* the news about node 2 has been sent by then */
-    cr_assert_eq(cluster_look(cluster, 1, 0)->record->payload_version, 1);
+    cr_assert_eq(cluster_look(cluster, 1, 0)->record->payload_version, MARKS_ALL + 1);
     cr_assert_eq(cluster->nodes[1].membership->gossip.queued, 0);
     cluster->nodes[0].side = 2; /* only node 1 has it */
     cluster->nodes[1].side = 1;
     cluster_run(cluster, 300 * NS_PER_S);
-    cr_assert_eq(cluster_look(cluster, 2, 0)->record->payload_version, 1);
+    cr_assert_eq(cluster_look(cluster, 2, 0)->record->payload_version, MARKS_ALL + 1);
     cluster_destroy(cluster);
 }
 

@@ -15,17 +15,24 @@ static struct cluster *formed(uint64_t seed, uint32_t count) {
     return cluster;
 }
 
+static void deliver(struct cluster *cluster, uint32_t to, uint32_t from,
+                    const struct update *update) {
+    const struct message_header head =
+        message_own_header(&cluster->nodes[from].membership->state, MESSAGE_GOSSIP);
+    uint8_t message[128];
+    struct bytes_writer writer = bytes_writer_of(message, sizeof message);
+    message_header_put(&writer, &head);
+    bytes_put_u16(&writer, 1);
+    wire_update_put(&writer, update);
+    cluster_inject(cluster, to, from, message, bytes_written(&writer));
+}
+
 /* `from` tells `to` that it has this status at its present version. `accuser` NOBODY: without an
  * accuser. */
 static const uint32_t NOBODY = UINT32_MAX;
 static void call_by(struct cluster *cluster, uint32_t to, uint32_t from, uint8_t status,
                     uint32_t accuser) {
-    const struct member *sender = membership_member(cluster->nodes[from].membership, 0);
     const struct member *member = membership_member(cluster->nodes[to].membership, 0);
-    uint8_t message[128];
-    struct bytes_writer writer = bytes_writer_of(message, sizeof message);
-    struct message_header head = {MESSAGE_GOSSIP, sender->record->name_hash,
-                                  member_generation(sender)};
     struct update update = {
         .name_hash = member->record->name_hash,
         .liveness = {member_generation(member), member->version, .status = status}};
@@ -33,14 +40,25 @@ static void call_by(struct cluster *cluster, uint32_t to, uint32_t from, uint8_t
         update.reporters[update.reporters_count++] =
             membership_member(cluster->nodes[accuser].membership, 0)->record->name_hash;
     }
-    message_header_put(&writer, &head);
-    bytes_put_u16(&writer, 1);
-    wire_update_put(&writer, &update);
-    cluster_inject(cluster, to, from, message, bytes_written(&writer));
+    deliver(cluster, to, from, &update);
 }
 
+/* `from` had a majority when it considered this version of `to` dead. */
+static void notify(struct cluster *cluster, uint32_t to, uint32_t from, struct liveness dead) {
+    const struct update notice = {
+        .name_hash = cluster->nodes[to].membership->state.name_hash,
+        .liveness = {dead.generation, dead.version, .status = HENGE_ALIVE},
+        .notice = {.kind = NOTICE_RETURNED, .had_majority = true}};
+    deliver(cluster, to, from, &notice);
+}
+
+/* A death is followed by the notice of the majority. */
 static void call(struct cluster *cluster, uint32_t to, uint32_t from, uint8_t status) {
+    const struct liveness own = member_liveness(member_own(&cluster->nodes[to].membership->state));
     call_by(cluster, to, from, status, NOBODY);
+    if (status == HENGE_DEAD) {
+        notify(cluster, to, from, own);
+    }
 }
 
 static uint8_t state_at(const struct cluster *cluster, uint32_t at, uint32_t subject) {
@@ -109,15 +127,15 @@ Test(flap_damping, one_and_the_same_verdict_counts_once) {
     const struct member *own = membership_member(cluster->nodes[2].membership, 0);
     uint32_t version = own->version;
     for (uint32_t i = 0; i < 10; i++) {
-        report_declared_dead(cluster->nodes[2].membership, 1, member_generation(own), version,
-                             cluster->now_ns);
+        notify(cluster, 2, 1,
+               (struct liveness){.generation = member_generation(own), .version = version});
     }
     cr_assert_eq(cluster->nodes[2].membership->flap_damping.flaps, 1);
-    report_declared_dead(cluster->nodes[2].membership, 1, member_generation(own) - 1, version + 1,
-                         cluster->now_ns);
+    notify(cluster, 2, 1,
+           (struct liveness){.generation = member_generation(own) - 1, .version = version + 1});
     cr_assert_eq(cluster->nodes[2].membership->flap_damping.flaps, 1, "of an older generation");
-    report_declared_dead(cluster->nodes[2].membership, 1, member_generation(own), version + 1,
-                         cluster->now_ns);
+    notify(cluster, 2, 1,
+           (struct liveness){.generation = member_generation(own), .version = version + 1});
     cr_assert_eq(cluster->nodes[2].membership->flap_damping.flaps, 2);
     cluster_destroy(cluster);
 }

@@ -192,7 +192,7 @@ Test(gossip, payload_and_liveness_do_not_disturb_each_other) {
     const struct member *seen = cluster_look(cluster, 8, 3);
     cr_assert_eq(seen->version, 5);
     cr_assert_eq(seen->record->weight, 9);
-    cr_assert_eq(seen->record->payload_version, 1);
+    cr_assert_eq(seen->record->payload_version, MARKS_ALL + 1);
     struct record_fields other;
     record_fields_of(seen->record, &other);
     other.name = "node-x";

@@ -3,15 +3,15 @@
 #include "membership/state/record_marks.h"
 #include <criterion/criterion.h>
 
-Test(record_marks, random_boot_ids_have_neither_version_nor_health) {
+Test(record_marks, random_boot_ids_have_no_version_and_are_not_supported) {
     struct random random = random_of_seed(1);
     uint32_t marked = 0;
     for (int i = 0; i < 100000; i++) {
         const uint64_t words[] = {random_u64(&random), random_u64(&random)};
-        struct record record = {.payload_version = (uint32_t)i, .encoded = (const uint8_t *)words};
+        struct record record = {.encoded = (const uint8_t *)words};
         struct henge_version version;
         marked +=
-            boot_id_version(record_boot_id(&record), &version) || record_health_marks(&record) != 0;
+            boot_id_version(record_boot_id(&record), &version) || record_is_supported(&record);
     }
     cr_assert_eq(marked, 0);
 }

@@ -78,12 +78,13 @@ Test(returns, a_notice_is_retransmitted_until_it_is_acknowledged) {
     cr_assert_eq(notices_seen, 6);
 }
 
-Test(returns, a_member_that_never_acknowledges_gets_a_bounded_number_of_notices) {
+Test(returns, a_member_that_never_acknowledges_gets_a_notice_every_eight_periods) {
     notices_to_drop = UINT32_MAX;
     overtake();
-    cluster_run(cluster, 300 * NS_PER_S);
-    cr_assert_eq(notices_seen, RETURN_NOTICE_TRIES);
-    cr_assert_null(node(0)->return_notices.all);
+    cluster_run(cluster, 100 * NS_PER_S);
+    notices_seen = 0;
+    cluster_run(cluster, 80 * NS_PER_S);
+    cr_assert_eq(notices_seen, 10);
 }
 
 Test(returns, a_draining_member_counts_an_absence) {

@@ -52,8 +52,7 @@ void show_info(const json_t *document, FILE *out) {
                                              "is_found_slow",
                                              "packets_refused_network",
                                              "packets_refused_replay",
-                                             "packets_refused_old_version",
-                                             "packets_unprotected"};
+                                             "packets_refused_old_version"};
     for (size_t i = 0; i < sizeof(always) / sizeof(always[0]); i++) {
         const json_t *value = json_object_get(document, always[i]);
         if (value != NULL) {

@@ -127,8 +127,7 @@ void start(uint32_t members) {
                                           .generation = START_MS,
                                           .weight = 1,
                                           .ring_state = HENGE_RING_ACTIVE,
-                                          .features = HENGE_FEATURE_HEALTH | HENGE_FEATURE_SERVING |
-                                                      HENGE_FEATURE_OWNER_LIST};
+                                          .features = HENGE_FEATURE_OWNER_DIGEST};
     }
     const struct record_fields fields = fields_of(0);
     const struct membership_settings settings = {.self = &fields,
@@ -335,6 +334,15 @@ void deliver_update(uint32_t sender, const struct update *update) {
     deliver(sender, &writer);
 }
 
+static struct list_summary default_summary(const struct wire_owners *message) {
+    if (message->kind == OWNERS_REQUEST) {
+        return (struct list_summary){.is_fetching = true};
+    }
+    return (struct list_summary){.version = {.lineage = START_MS, .kind = LIST_UNCONFIRMED},
+                                 .has_majority = !message->is_minority,
+                                 .live = self->owners->live_digest};
+}
+
 void deliver_owners(uint32_t sender, struct wire_owners message, const struct wire_owner *items,
                     size_t count) {
     struct bytes_writer writer = message_from(sender, MESSAGE_OWNERS);
@@ -348,9 +356,10 @@ void deliver_owners(uint32_t sender, struct wire_owners message, const struct wi
         cr_assert(wire_owner_put(&writer, &items[i]));
     }
     wire_owners_finish(header, &writer, &message);
-    if (message.has_summary) {
-        wire_summary_put(&writer, &message.summary);
+    if (message.summary.live == 0) {
+        message.summary = default_summary(&message);
     }
+    wire_summary_put(&writer, &message.summary);
     deliver(sender, &writer);
 }
 

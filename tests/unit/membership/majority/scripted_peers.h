@@ -91,7 +91,8 @@ void restore(uint32_t number, enum missing_kind kind);
 struct bytes_writer message_from(uint32_t sender, enum message_type type);
 void deliver(uint32_t source, const struct bytes_writer *message);
 void deliver_update(uint32_t sender, const struct update *update);
-/* Unless the message states its voters, it has as many as the node. */
+/* Unless the message states its voters, it has as many as the node. Unless it has a summary, a
+ * request is that of a new node, and a page is of a young cluster with the same live owners. */
 void deliver_owners(uint32_t sender, struct wire_owners message, const struct wire_owner *items,
                     size_t count);
 /* An item of an OWNERS message, about something that happened to a voter a minute ago. */

@@ -1,5 +1,4 @@
 /* test_absences.c - what a node concludes from a report that it was considered dead. */
-#include "membership/protocol/partitions/older_peers.h"
 #include "tests/unit/membership/majority/scripted_peers.h"
 
 TestSuite(absences, .fini = stop);
@@ -22,11 +21,7 @@ static struct update notice_of(bool had_majority) {
                            .liveness = {START_MS, 0, .status = HENGE_ALIVE},
                            .has_age = true,
                            .age_ms = 10 * SECOND,
-                           .notice = {.kind = NOTICE_RETURNED,
-                                      .has_voters = true,
-                                      .voters = had_majority ? 5 : 1,
-                                      .states_majority = true,
-                                      .had_majority = had_majority}};
+                           .notice = {.kind = NOTICE_RETURNED, .had_majority = had_majority}};
 }
 
 static void receive_notice(uint32_t sender, bool had_majority) {
@@ -218,105 +213,11 @@ Test(absences, a_majority_whose_members_only_restarted_was_present) {
     cr_assert_eq(outcome(), VERDICT_PRESENT);
 }
 
-/* Earlier releases. */
-
-Test(absences, an_older_notice_is_judged_by_the_size_of_its_side) {
-    static const struct {
-        uint32_t lost, sender;
-        uint16_t side;
-        enum verdict verdict;
-    } rows[] = {
-        {6, 1, 5, VERDICT_OUTVOTED},
-        {6, 1, 4, VERDICT_ABSENT},
-        {3, 1, 9, VERDICT_PRESENT}, /* a returning minority overestimates its side */
-        {3, 8, 9, VERDICT_ABSENT},
-    };
-    for (size_t i = 0; i < ROWS(rows); i++) {
-        form_with_holds(9);
-        partition(rows[i].lost);
-        struct update update = notice_of(false);
-        update.notice = (struct notice){.kind = NOTICE_RETURNED, .side = rows[i].side};
-        deliver_update(rows[i].sender, &update);
-        cr_assert_eq(outcome(), rows[i].verdict, "row %zu", i);
-    }
-}
-
-Test(absences, the_routers_in_an_older_notice_do_not_count_if_it_states_its_voters) {
+Test(absences, a_death_without_a_notice_starts_no_hold) {
     form_with_holds(9);
-    partition(6);
-    struct update update = notice_of(false);
-    update.notice =
-        (struct notice){.kind = NOTICE_RETURNED, .side = 20, .has_voters = true, .voters = 4};
-    deliver_update(1, &update);
+    for_each(1, 6, declare_dead);
+    receive_death(1);
     cr_assert_eq(outcome(), VERDICT_ABSENT);
-}
-
-Test(absences, a_death_is_a_removal_if_its_age_or_the_pause_exceeds_the_delay) {
-    static const struct {
-        uint32_t age_s, pause_s;
-        enum verdict verdict;
-    } rows[] = {{5, 0, VERDICT_ABSENT},
-                {15, 0, VERDICT_OUTVOTED},
-                {0, 5, VERDICT_ABSENT},
-                {0, 100, VERDICT_OUTVOTED}};
-    for (size_t i = 0; i < ROWS(rows); i++) {
-        form_with_holds(9);
-        self->settings.removal_delay_ns = 10 * NS_PER_S;
-        peers[9].features = 0;
-        set_weight(9, 0);
-        skip(rows[i].pause_s * SECOND);
-        node->pause.from_ns = self->now_ns - rows[i].pause_s * NS_PER_S;
-        node->pause.until_ns = self->now_ns;
-        const struct update death = {.liveness.status = HENGE_DEAD,
-                                     .has_age = rows[i].age_s != 0,
-                                     .age_ms = (uint32_t)(rows[i].age_s * SECOND)};
-        returns_declared_dead(node, &death, hash_of(1));
-        cr_assert_eq(outcome(), rows[i].verdict, "row %zu", i);
-    }
-}
-
-Test(absences, a_death_without_a_notice_starts_a_hold_only_with_a_member_before_0_5) {
-    static const struct {
-        bool has_old_member;
-        uint32_t lost, sender;
-        enum verdict verdict;
-    } rows[] = {
-        {false, 6, 1, VERDICT_ABSENT}, {true, 6, 1, VERDICT_OUTVOTED},
-        {true, 4, 7, VERDICT_ABSENT}, /* two halves */
-        {true, 2, 1, VERDICT_PRESENT}, {true, 0, 1, VERDICT_OUTVOTED},
-    };
-    for (size_t i = 0; i < ROWS(rows); i++) {
-        form_with_holds(9);
-        peers[9].features = 0;
-        set_weight(9, 0);
-        leave(8);
-        forget(8);
-        if (!rows[i].has_old_member) {
-            leave(9);
-        }
-        for_each(1, rows[i].lost, declare_dead);
-        receive_death(rows[i].sender);
-        cr_assert_eq(outcome(), rows[i].verdict, "row %zu", i);
-    }
-}
-
-Test(absences, older_peers_get_a_death_only_from_a_majority_and_for_their_generation) {
-    static const struct {
-        struct notice notice;
-        uint8_t status;
-        uint16_t side;
-    } rows[] = {
-        {{.kind = NOTICE_RETURNED, .had_majority = true}, HENGE_DEAD, 3},
-        {{.kind = NOTICE_RETURNED}, HENGE_ALIVE, 1},
-        {{.kind = NOTICE_FOUND, .had_majority = true}, HENGE_ALIVE, 3},
-    };
-    form(5);
-    for (size_t i = 0; i < ROWS(rows); i++) {
-        struct update update = {.liveness.status = HENGE_ALIVE, .notice = rows[i].notice};
-        older_peers_complete_notice(self, &update);
-        cr_assert_eq(update.liveness.status, rows[i].status, "row %zu", i);
-        cr_assert_eq(update.notice.side, rows[i].side, "row %zu", i);
-    }
 }
 
 Test(absences, a_minority_that_finds_a_long_running_owner_needs_no_notice) {

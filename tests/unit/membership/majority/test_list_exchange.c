@@ -1,7 +1,5 @@
-/* test_list_exchange.c - how a node asks for the list of owners, and how it answers. The peers send
- * no summaries, like those of release 0.6. */
+/* test_list_exchange.c - how a node asks for the list of owners, and how it answers. */
 #include "membership/owners/replacements.h"
-#include "membership/state/dead_owners.h"
 #include "tests/unit/membership/majority/scripted_peers.h"
 
 TestSuite(list_exchange, .fini = stop);
@@ -39,11 +37,11 @@ struct listing {
 };
 
 /* Fetches all pages of the node's list. */
-static struct listing fetch(uint32_t requester, uint32_t age_min_ms) {
+static struct listing fetch(uint32_t requester) {
     struct listing listing = {0};
     do {
-        const struct wire_owners request = {
-            .kind = OWNERS_REQUEST, .cursor = listing.header.next_cursor, .age_min_ms = age_min_ms};
+        const struct wire_owners request = {.kind = OWNERS_REQUEST,
+                                            .cursor = listing.header.next_cursor};
         deliver_owners(requester, request, NULL, 0);
         listing.header = read_header();
         while (wire_owner_get(&owners->body, &listing.last)) {
@@ -135,56 +133,34 @@ Test(list_exchange, a_node_that_joins_a_minority_claims_no_majority_until_it_has
     cr_assert(membership_has_majority(node));
 }
 
-Test(list_exchange, a_settled_peer_confirms_the_newcomers_of_a_node_without_a_majority) {
-    form(3);
-    declare_dead(2);
-    suspect(1);
-    for_each(3, 5, boot);
-    run(6 * SECOND);
-    const struct wire_owner dead = item_of(2, OWNER_DEAD);
-    await_request();
-    deliver_owners(3, (struct wire_owners){.kind = OWNERS_PAGE, .voters = 6}, &dead, 1);
-    await_request();
-    cr_assert_not(membership_has_majority(node));
-    deliver_owners(3, (struct wire_owners){.kind = OWNERS_PAGE, .is_settled = true, .voters = 6},
-                   &dead, 1);
-    assert_group(GROUP_VOTERS, 4, 1, 1);
-    cr_assert(membership_has_majority(node));
-}
-
-/* A replaced owner that returns to a minority adopts its dates, but keeps its own vote. */
-Test(list_exchange, equal_dates_from_an_unsettled_peer_confirm_no_newcomer) {
-    form(5);
-    self->settings.keeps_dead_owners = true;
-    for_each(2, 4, declare_dead);
-    for_each(5, 6, boot);
-    run(6 * SECOND);
-    await_request();
-    const uint32_t peer = owners->to;
-    const struct compared dates = {.lists_dead_owners = true,
-                                   .dead_owners = dead_owners_digest(self),
-                                   .list_age = dead_owners_age(self)};
-    owners_compared(node->owners, slot_of(peer), &dates);
-    const struct wire_owner dead[] = {item_of(2, OWNER_DEAD), item_of(3, OWNER_DEAD),
-                                      item_of(4, OWNER_DEAD)};
-    deliver_owners(peer, (struct wire_owners){.kind = OWNERS_PAGE, .voters = 7}, dead, ROWS(dead));
-    assert_group(GROUP_VOTERS, 2, 0, 3);
-    cr_assert_not(membership_has_majority(node));
-}
-
-Test(list_exchange, a_shorter_list_confirms_newcomers_only_if_a_voter_sends_it) {
-    const struct wire_owners page = {.kind = OWNERS_PAGE, .is_settled = true, .voters = 4};
-    static const uint32_t senders[] = {5, 20, 1}; /* a newcomer, an unknown member and a voter */
-    form(5);
-    for_each(2, 4, declare_dead);
-    for_each(5, 6, boot);
-    peers[20].generation = peers[5].generation;
-    run(6 * SECOND);
-    for (size_t i = 0; i < ROWS(senders); i++) {
+Test(list_exchange, only_a_list_of_the_same_rank_or_a_higher_one_confirms_newcomers) {
+    static const struct {
+        uint64_t lineage_after_ms, age_ms;
+        bool is_confirmed;
+    } rows[] = {{0, 6 * SECOND, true}, {0, HOUR, false}, {SECOND, 0, false}};
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        form(3);
+        declare_dead(2);
+        suspect(1);
+        for_each(3, 5, boot);
+        run(6 * SECOND);
         await_request();
-        deliver_owners(senders[i], page, NULL, 0);
-        cr_assert_eq(membership_has_majority(node), senders[i] == 1);
+        const struct wire_owner dead = item_of(2, OWNER_DEAD);
+        const struct list_summary summary = {
+            .version = {.lineage = START_MS + rows[i].lineage_after_ms, .kind = LIST_CONFIRMED},
+            .age_ms = rows[i].age_ms,
+            .live = self->owners->live_digest};
+        deliver_owners(3, (struct wire_owners){.kind = OWNERS_PAGE, .summary = summary}, &dead, 1);
+        cr_assert_eq(membership_has_majority(node), rows[i].is_confirmed, "row %zu", i);
     }
+}
+
+Test(list_exchange, a_member_of_an_unsupported_release_is_never_asked) {
+    start(1);
+    peers[1].features = 0;
+    announce(1);
+    run(60 * SECOND);
+    cr_assert_eq(owners->count, 0);
 }
 
 Test(list_exchange, a_node_with_a_majority_chooses_its_own_replacements) {
@@ -192,7 +168,7 @@ Test(list_exchange, a_node_with_a_majority_chooses_its_own_replacements) {
     run(6 * SECOND);
     declare_dead(2);
     boot(20);
-    deliver_owners(1, (struct wire_owners){.kind = OWNERS_PAGE, .is_settled = true}, NULL, 0);
+    deliver_owners(1, only_page, NULL, 0);
     run(6 * SECOND);
     cr_assert(entry_of(2)->is_replaced);
 }
@@ -207,7 +183,7 @@ Test(list_exchange, a_long_list_is_sent_in_pages) {
     leave(59);
     leave(200);
     forget(200);
-    const struct listing listing = fetch(60, 0);
+    const struct listing listing = fetch(60);
     cr_assert_gt(listing.pages, 5);
     cr_assert_eq(listing.kinds[OWNER_NEWCOMER], 101); /* with the requester */
     cr_assert_eq(listing.kinds[OWNER_DEAD], 57);
@@ -219,12 +195,12 @@ Test(list_exchange, only_a_minority_names_newcomers) {
     form(4);
     boot(4);
     set_weight(5, 0);
-    cr_assert_eq(fetch(9, 0).kinds[OWNER_NEWCOMER], 0);
+    cr_assert_eq(fetch(9).kinds[OWNER_NEWCOMER], 0);
     for_each(2, 3, declare_dead);
     forget(3);
-    cr_assert_eq(fetch(1, 0).kinds[OWNER_NEWCOMER], 1);
-    cr_assert_eq(fetch(3, 0).kinds[OWNER_NEWCOMER], 1);
-    cr_assert_eq(fetch(9, 0).kinds[OWNER_NEWCOMER], 2);
+    cr_assert_eq(fetch(1).kinds[OWNER_NEWCOMER], 1);
+    cr_assert_eq(fetch(3).kinds[OWNER_NEWCOMER], 1);
+    cr_assert_eq(fetch(9).kinds[OWNER_NEWCOMER], 2);
 }
 
 Test(list_exchange, a_dead_owner_is_named_as_a_newcomer_if_it_has_no_vote) {
@@ -232,26 +208,24 @@ Test(list_exchange, a_dead_owner_is_named_as_a_newcomer_if_it_has_no_vote) {
     self->settings.removal_delay_ns = 100 * NS_PER_S;
     for_each(2, 3, declare_dead);
     discover_dead(4);
-    cr_assert_eq(fetch(1, 0).kinds[OWNER_NEWCOMER], 0);
+    cr_assert_eq(fetch(1).kinds[OWNER_NEWCOMER], 0);
     replacements_adopt(&node->owners->replacements, &node->owners->list, self, &entry_of(4)->id);
-    cr_assert_eq(fetch(1, 0).kinds[OWNER_NEWCOMER], 1);
+    cr_assert_eq(fetch(1).kinds[OWNER_NEWCOMER], 1);
     boot(5);
     declare_dead(5);
-    cr_assert_eq(fetch(1, 0).kinds[OWNER_NEWCOMER], 2);
+    cr_assert_eq(fetch(1).kinds[OWNER_NEWCOMER], 2);
 }
 
-Test(list_exchange, routers_and_awaited_recent_or_invalid_entries_are_not_passed_on) {
+Test(list_exchange, routers_and_invalid_entries_are_not_passed_on) {
     form(3);
-    declare_dead(2);
     peers[3].weight = 0;
     restore(3, MISSING_DEAD);
-    restore(4, MISSING_AWAITED);
     restore(5, MISSING_DEAD);
     struct wire_owner item = item_of(6, OWNER_DEAD);
     item.zone[0] = '\n';
     const struct missing_member invalid = missing_member_of(&item);
     cr_assert(membership_restore_missing(node, &invalid, self->now_ns));
-    const struct listing listing = fetch(1, SECOND);
+    const struct listing listing = fetch(1);
     cr_assert_eq(listing.kinds[OWNER_DEAD], 1);
     cr_assert_str_eq(listing.last.name, "n5");
 }
@@ -263,33 +237,18 @@ Test(list_exchange, an_eviction_is_passed_on_until_it_is_as_old_as_a_tombstone_g
     item.age_ms = 23 * HOUR;
     deliver_owners(1, only_page, &item, 1);
     skip(HOUR - 1);
-    const struct wire_owner passed = fetch(1, 0).last;
+    const struct wire_owner passed = fetch(1).last;
     cr_assert_eq(passed.age_ms, 24 * HOUR - 1);
     cr_assert_eq(passed.evictor, item.evictor);
     skip(1);
-    cr_assert_eq(fetch(1, 0).kinds[OWNER_EVICTED], 0);
+    cr_assert_eq(fetch(1).kinds[OWNER_EVICTED], 0);
 }
 
 Test(list_exchange, an_eviction_is_not_passed_on_once_the_member_has_joined_again) {
     form(3);
     evict(2);
     boot(2);
-    cr_assert_eq(fetch(1, 0).kinds[OWNER_EVICTED], 0);
-}
-
-Test(list_exchange, a_node_is_settled_only_if_nothing_is_in_doubt) {
-    start(3);
-    cr_assert_not(fetch(1, 0).header.is_settled);
-    form(3);
-    cr_assert(fetch(1, 0).header.is_settled);
-    boot(3);
-    cr_assert_not(fetch(1, 0).header.is_settled);
-    run(SECOND);
-    suspect(2);
-    cr_assert_not(fetch(1, 0).header.is_settled);
-    for_each(2, 3, declare_dead);
-    cr_assert_not(fetch(1, 0).header.is_settled);
-    cr_assert(fetch(1, 0).header.is_minority);
+    cr_assert_eq(fetch(1).kinds[OWNER_EVICTED], 0);
 }
 
 Test(list_exchange, there_is_no_answer_without_a_buffer_on_a_stream_or_after_an_eviction) {
@@ -340,15 +299,15 @@ Test(list_exchange, a_lost_majority_is_passed_on_while_the_side_is_unclear) {
     form(3);
     for_each(1, 2, declare_dead);
     node->owners->side.history.current = SIDE_UNCLEAR;
-    cr_assert(fetch(1, 0).header.is_minority);
+    cr_assert(fetch(1).header.is_minority);
 }
 
 Test(list_exchange, a_retry_avoids_a_peer_that_talks_but_does_not_answer) {
     start(3);
     run(0);
     const uint32_t busy = owners->to, other = 3 - busy;
-    (void)fetch(other, 0);
-    (void)fetch(busy, 0);
+    (void)fetch(other);
+    (void)fetch(busy);
     run(250);
     cr_assert_eq(owners->to, other);
 }

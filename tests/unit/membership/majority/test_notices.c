@@ -29,7 +29,6 @@ Test(notices, only_a_voter_with_a_majority_claims_one) {
     form(5);
     die_and_return(1);
     cr_assert(next_notice().notice.had_majority);
-    cr_assert_eq(next_notice().notice.voters, 3);
     form(2);
     die_and_return(1);
     cr_assert_not(next_notice().notice.had_majority);
@@ -153,21 +152,10 @@ Test(notices, only_the_members_own_acknowledgement_ends_the_retransmissions) {
     acknowledge(1, NOTICE_ACK, id + 1);
     acknowledge(1, NOTICE_FOUND, id);
     run(100 * SECOND);
-    cr_assert_gt(replies->count, RETURN_NOTICE_TRIES);
+    cr_assert_gt(replies->count, 10);
     acknowledge(1, NOTICE_ACK, id);
     acknowledge(1, NOTICE_ACK, id);
     cr_assert_null(node->return_notices.all);
-}
-
-Test(notices, an_old_member_gets_a_limited_number_of_those_actually_sent) {
-    form(3);
-    peers[1].features = 0;
-    die_and_return(1);
-    environment.is_outbox_full = true;
-    run(SECOND);
-    environment.is_outbox_full = false;
-    run(100 * SECOND);
-    cr_assert_eq(replies->count, RETURN_NOTICE_TRIES);
 }
 
 Test(notices, a_notice_is_dropped_when_either_process_is_gone) {

@@ -21,7 +21,6 @@ Test(owner_list, a_cluster_forms_for_five_periods_after_the_first_contact) {
     start(1);
     run(60 * SECOND);
     cr_assert_eq(majority_deadline(node->owners), TIME_NEVER);
-    peers[1].features = peers[2].features = 0;
     boot(1);
     run(4 * SECOND);
     boot(2);

@@ -15,6 +15,8 @@ Test(owners_wire, a_truncated_message_is_rejected_as_a_whole) {
     cr_assert(wire_owner_put(&message, &eviction));
     cr_assert(wire_owner_put(&message, &death));
     wire_owners_finish(header, &message, &only_page);
+    wire_summary_put(&message, &(struct list_summary){
+                                   .version = {.lineage = START_MS, .kind = LIST_UNCONFIRMED}});
     const struct packet_source source = {.address = address_of(1)};
     for (size_t bytes = 0; bytes < bytes_written(&message); bytes++) {
         membership_receive(node, message.start, bytes, &source, self->now_ns, self->outbox);

@@ -5,13 +5,6 @@ TestSuite(quiet_healing, .fini = stop);
 
 enum { SUBJECT = 1, AWAY, OTHER };
 
-/* OTHER runs an older release. */
-static void form_cluster(void) {
-    form(9);
-    peers[AWAY].features |= HENGE_FEATURE_OWNER_DIGEST;
-    boot(AWAY);
-}
-
 /* Returns whether a higher version of an ALIVE member would now get only one wave. */
 static bool is_quiet(void) {
     gossip_drop(&node->gossip, slot_of(SUBJECT));
@@ -30,7 +23,7 @@ static void die_and_return(uint32_t number) {
 }
 
 Test(quiet_healing, a_higher_version_gets_one_wave_only_just_after_a_return) {
-    form_cluster();
+    form(9);
     cr_assert_not(is_quiet());
     die_and_return(AWAY);
     cr_assert(is_quiet());
@@ -39,7 +32,7 @@ Test(quiet_healing, a_higher_version_gets_one_wave_only_just_after_a_return) {
 }
 
 Test(quiet_healing, the_return_of_very_many_members_keeps_the_flood) {
-    form_cluster();
+    form(9);
     for (uint32_t i = 0; i < QUIET_RETURNS_MAX; i++) {
         declare_dead(AWAY);
         announce(AWAY);
@@ -50,7 +43,7 @@ Test(quiet_healing, the_return_of_very_many_members_keeps_the_flood) {
 }
 
 Test(quiet_healing, a_short_partition_keeps_the_flood_and_a_tolerated_one_does_not) {
-    form_cluster();
+    form(9);
     suspect(AWAY);
     skip(2500);
     announce(AWAY);
@@ -62,23 +55,13 @@ Test(quiet_healing, a_short_partition_keeps_the_flood_and_a_tolerated_one_does_n
 }
 
 Test(quiet_healing, an_update_that_changes_a_status_or_a_record_is_still_flooded) {
-    form_cluster();
+    form(9);
     die_and_return(AWAY);
     suspect(SUBJECT);
     cr_assert_not(is_quiet());
     gossip_drop(&node->gossip, slot_of(OTHER));
     set_weight(OTHER, 2);
     cr_assert_eq(gossip_entry_of(&node->gossip, slot_of(OTHER))->waves + 0, 0);
-}
-
-Test(quiet_healing, the_return_of_an_older_release_keeps_the_flood) {
-    form_cluster();
-    declare_dead(AWAY);
-    die_and_return(OTHER);
-    announce(AWAY);
-    cr_assert_not(is_quiet());
-    die_and_return(AWAY);
-    cr_assert(is_quiet());
 }
 
 static uint32_t challenges_after_refuting(void) {

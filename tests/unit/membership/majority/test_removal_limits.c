@@ -78,27 +78,16 @@ Test(removal_limits, a_removal_survives_the_wire_and_ranks_above_its_death) {
     }
 }
 
-static void upgrade(uint32_t number) {
-    peers[number].features |= HENGE_FEATURE_OWNER_DIGEST;
-    boot(number);
-}
-
 static bool is_removed(uint32_t number) {
     return slot_of(number) == NO_SLOT || member_at(self, slot_of(number))->is_removed;
 }
 
-Test(removal_limits, replaced_owners_are_an_outage_until_all_members_are_upgraded, .fini = stop) {
+Test(removal_limits, replaced_owners_are_no_outage, .fini = stop) {
     form(9);
     self->settings.keeps_dead_owners = true;
     self->settings.removal_delay_ns = 30 * NS_PER_S;
     for_each(5, 8, declare_dead);
     for_each(9, 12, boot);
-    for_each(1, 4, upgrade);
-    for_each(9, 11, upgrade);
-    run(120 * SECOND);
-    cr_assert(entry_of(5)->is_replaced);
-    cr_assert_not(is_removed(5));
-    upgrade(12);
     run(120 * SECOND);
     cr_assert(is_removed(5));
 }
