@@ -90,6 +90,18 @@ enum henge_status data_file_write(const struct data_file *file, const char *text
     return is_replaced ? HENGE_OK : HENGE_SYSTEM;
 }
 
+enum henge_status data_file_supersede(const struct data_file *file, const char *text, size_t bytes,
+                                      const char *other_suffix) {
+    const struct data_file other = {
+        .directory = file->directory, .name = file->name, .suffix = other_suffix};
+    char path[DATA_PATH_BYTES];
+    const enum henge_status status = data_file_write(file, text, bytes);
+    if (status == HENGE_OK) {
+        (void)unlink(data_file_path(&other, path));
+    }
+    return status;
+}
+
 bool data_file_set_aside(const struct data_file *file) {
     char path[DATA_PATH_BYTES];
     char aside[DATA_PATH_BYTES + sizeof(".unused")];
@@ -212,7 +224,11 @@ enum henge_status token_file_write(const char *directory, const char *name,
 
 static const char peers_header[] = "# henge peers\n";
 
-enum { PEERS_TEXT_BYTES = (int)sizeof(peers_header) + PEERS_FILE_MAX * HENGE_ADDRESS_TEXT_BYTES };
+enum { NAME_HASH_DIGITS = 16 };
+enum {
+    PEERS_TEXT_BYTES = (int)sizeof(peers_header) +
+                       PEERS_FILE_MAX * (HENGE_ADDRESS_TEXT_BYTES + 1 + NAME_HASH_DIGITS)
+};
 
 /* Splits off the next line. Returns NULL if no complete line is left. */
 static char *line_next(char **text) {
@@ -226,7 +242,21 @@ static char *line_next(char **text) {
     return line;
 }
 
-/* Each line must be an address with a port, and nothing may follow the last newline. */
+static bool peer_parse(char *line, struct former_peer *peer) {
+    char *hash = strchr(line, ' ');
+    peer->name_hash = 0;
+    if (hash != NULL) {
+        *hash++ = '\0';
+        if (strspn(hash, "0123456789abcdef") != NAME_HASH_DIGITS ||
+            hash[NAME_HASH_DIGITS] != '\0') {
+            return false;
+        }
+        peer->name_hash = strtoull(hash, NULL, 16);
+    }
+    return henge_address_parse(line, &peer->address) == HENGE_OK && peer->address.port != 0;
+}
+
+/* Nothing may follow the last newline. */
 static bool peers_parse(char *text, struct former_peer *peers, uint32_t *count_out) {
     uint32_t count = 0;
     if (strncmp(text, peers_header, sizeof(peers_header) - 1) != 0) {
@@ -234,12 +264,9 @@ static bool peers_parse(char *text, struct former_peer *peers, uint32_t *count_o
     }
     text += sizeof(peers_header) - 1;
     for (char *line; (line = line_next(&text)) != NULL; count++) {
-        if (count == PEERS_FILE_MAX ||
-            henge_address_parse(line, &peers[count].address) != HENGE_OK ||
-            peers[count].address.port == 0) {
+        if (count == PEERS_FILE_MAX || !peer_parse(line, &peers[count])) {
             return false;
         }
-        peers[count].name_hash = 0;
     }
     *count_out = count;
     return *text == '\0';
@@ -272,21 +299,6 @@ static void peer_ids_read(struct data_file file, struct former_peer *peers, uint
     }
 }
 
-static enum henge_status peer_ids_write(struct data_file file, const struct former_peer *peers,
-                                        uint32_t count) {
-    char text[2 * PEER_IDS_BYTES + 1];
-    uint8_t ids[PEER_IDS_BYTES] = {0};
-    struct bytes_writer writer = bytes_writer_of(ids, sizeof(ids));
-    for (uint32_t i = 0; i < count; i++) {
-        bytes_put_u64(&writer, peers[i].name_hash);
-    }
-    bytes_put_u64(&writer, peer_ids_checksum(ids, peers, count));
-    char *end = data_hex_write(ids, bytes_written(&writer), text);
-    *end++ = '\n';
-    file.suffix = "peer_ids";
-    return data_file_write(&file, text, (size_t)(end - text));
-}
-
 enum henge_status peers_file_read(const char *directory, const char *name,
                                   struct former_peer peers_out[PEERS_FILE_MAX],
                                   uint32_t *count_out) {
@@ -300,7 +312,9 @@ enum henge_status peers_file_read(const char *directory, const char *name,
     if (!peers_parse(text, peers_out, count_out)) {
         return HENGE_CORRUPT;
     }
-    peer_ids_read(file, peers_out, *count_out);
+    if (*count_out > 0 && peers_out[0].name_hash == 0) {
+        peer_ids_read(file, peers_out, *count_out);
+    }
     return HENGE_OK;
 }
 
@@ -312,11 +326,11 @@ enum henge_status peers_file_write(const char *directory, const char *name,
     count = count < PEERS_FILE_MAX ? count : PEERS_FILE_MAX;
     for (uint32_t index = 0; index < count; index++) {
         char address[HENGE_ADDRESS_TEXT_BYTES];
-        used += (size_t)snprintf(text + used, sizeof(text) - used, "%s\n",
-                                 henge_address_format(&peers[index].address, address));
+        used += (size_t)snprintf(text + used, sizeof(text) - used, "%s %016" PRIx64 "\n",
+                                 henge_address_format(&peers[index].address, address),
+                                 peers[index].name_hash);
     }
-    const enum henge_status status = data_file_write(&file, text, used);
-    return status == HENGE_OK ? peer_ids_write(file, peers, count) : status;
+    return data_file_supersede(&file, text, used, "peer_ids");
 }
 
 /* NAME.ring */

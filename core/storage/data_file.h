@@ -3,12 +3,11 @@
  *
  *     NAME.generation   its past generations
  *     NAME.place        the tokens that it has chosen on the ring
- *     NAME.peers        addresses of members
- *     NAME.peer_ids     which members those are
+ *     NAME.peers        the addresses and names of members
  *     NAME.ring         the weight and drain state set at run time
  *     NAME.placement    its zone and tokens, with the storage policy: placement_file.h
  *     NAME.installed    the last installed ring: installed_file.h
- *     NAME.owners       the ring's other owners, with the storage policy: owners_file.h
+ *     NAME.owners       the list of owners: owners_file.h
  *     NAME.keys         the cluster keys, once they have been rotated: keys_file.h
  *
  * A file is replaced atomically: a temporary file is written, synced and renamed, and then the
@@ -41,6 +40,10 @@ const char *data_file_path(const struct data_file *file, char path_out[DATA_PATH
 enum henge_status data_file_read(const struct data_file *file, char *text_out, size_t capacity);
 /* After HENGE_SYSTEM, errno has the cause and the old file is unchanged. */
 enum henge_status data_file_write(const struct data_file *file, const char *text, size_t bytes);
+/* The same, and then deletes the file of an earlier format whose contents this one includes. A
+ * crash can leave both. */
+enum henge_status data_file_supersede(const struct data_file *file, const char *text, size_t bytes,
+                                      const char *other_suffix);
 /* Returns 0 if the file does not exist. */
 size_t data_file_size(const struct data_file *file);
 /* Writes two digits for each byte, and a NUL. Returns the address of that NUL. */
@@ -50,7 +53,7 @@ bool data_hex_read(const char *text, size_t count, uint8_t *bytes_out);
 /* Renames an unusable file to PATH.unused, so that its replacement does not destroy it. */
 bool data_file_set_aside(const struct data_file *file);
 
-/* The functions below read and write the first five files. A missing file reads as an empty struct.
+/* The functions below read and write the first four files. A missing file reads as an empty struct.
  * So does a malformed one, for which they return HENGE_CORRUPT. */
 
 /* NAME.generation:
@@ -95,10 +98,11 @@ enum henge_status token_file_read(const char *directory, const char *name,
 enum henge_status token_file_write(const char *directory, const char *name,
                                    const struct tokens *tokens);
 
-/* NAME.peers: the line "# henge peers", then one ADDR:PORT per line. A restarted node contacts them
- * if none of its seeds answers, so a whole cluster can re-form without seeds.
+/* NAME.peers: the line "# henge peers", then a line for each peer, with ADDR:PORT and its name hash
+ * in hexadecimal. A restarted node contacts them if none of its seeds answers, so a whole cluster
+ * can re-form without seeds.
  *
- * Releases up to 0.5.0 reject any addition to that file, so the names are in NAME.peer_ids. It has
+ * In a file of 0.7.0 or earlier, the lines have no hashes. Those may be in NAME.peer_ids, which has
  * one line of hexadecimal, little-endian u64 values: each peer's name hash, and a checksum that
  * also covers the addresses. If it is missing or does not match, the peers have no names. */
 enum { PEERS_FILE_MAX = 64 };

@@ -408,7 +408,8 @@ uint32_t node_files_peers(struct node_files *files, struct former_peer peers_out
         set_aside(files, "peers", status);
         return 0;
     }
-    files->peers_hash = hash_peers(peers_out, count);
+    /* The first write with this release converts the file, even if nothing has changed. */
+    files->peers_hash = files->is_first_start ? 0 : hash_peers(peers_out, count);
     return count;
 }
 

@@ -1,4 +1,5 @@
 /* The texts of the files in data_dir: what is written is read again, and damage is reported. */
+#include "base/hash.h"
 #include "core/storage/data_file.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -23,6 +24,10 @@ Test(peers_file, is_read_as_written_and_damage_is_reported) {
         "# henge peers\n127.0.0.1:0\n",
         "# henge peers\n127.0.0.1\n",
         "# henge peers\n\n",
+        "# henge peers\n127.0.0.1:1 \n",
+        "# henge peers\n127.0.0.1:1 0123456789abcde\n",
+        "# henge peers\n127.0.0.1:1 0123456789abcdef0\n",
+        "# henge peers\n127.0.0.1:1 -123456789abcdef\n",
         "# henge peers\n127.0.0.1:1\n127.0.0.1:2\n127.0.0.1:\n",
         "# henge peers\n127.0.0.1:1\nlocalhost:2\n",
     };
@@ -51,7 +56,7 @@ Test(peers_file, is_read_as_written_and_damage_is_reported) {
     cr_assert_eq(peers_file_write(directory, "n", peers, 1), HENGE_OK);
     file_put(path, "# henge peers\n127.0.0.1:1\n", 26);
     cr_assert_eq(peers_file_read(directory, "n", again, &count), HENGE_OK);
-    cr_assert(count == 1 && again[0].name_hash == 0, "an earlier release has replaced the list");
+    cr_assert(count == 1 && again[0].name_hash == 0, "a list without names");
     for (size_t i = 0; i < sizeof(damaged) / sizeof(damaged[0]); i++) {
         file_put(path, damaged[i], strlen(damaged[i]));
         cr_assert_eq(peers_file_read(directory, "n", again, &count), HENGE_CORRUPT, "%s",
@@ -70,17 +75,38 @@ Test(peers_file, is_read_as_written_and_damage_is_reported) {
     file_put(path, large, sizeof(large));
     cr_assert_eq(peers_file_read(directory, "n", again, &count), HENGE_CORRUPT);
     unlink(path);
-    snprintf(path, sizeof(path), "%s/n.peer_ids", directory);
-    unlink(path);
     rmdir(directory);
     cr_assert_eq(peers_file_write(directory, "n", peers, 1), HENGE_SYSTEM);
+}
+
+/* Release 0.7.0 has written both texts. */
+Test(peers_file, takes_its_names_from_peer_ids_and_then_deletes_that) {
+    static const char addresses[] = "# henge peers\n127.0.0.1:7002\n";
+    static const char names[] = "824ebfccf64b4eafc5fb2797726d8877\n";
+    char directory[] = "/tmp/henge-test-XXXXXX";
+    char path[64], ids_path[64];
+    struct former_peer peers[PEERS_FILE_MAX];
+    uint32_t count;
+    cr_assert_not_null(mkdtemp(directory));
+    snprintf(path, sizeof(path), "%s/n.peers", directory);
+    snprintf(ids_path, sizeof(ids_path), "%s/n.peer_ids", directory);
+    file_put(path, addresses, strlen(addresses));
+    file_put(ids_path, names, strlen(names));
+    for (int round = 0; round < 2; round++) {
+        cr_assert_eq(peers_file_read(directory, "n", peers, &count), HENGE_OK);
+        cr_assert(count == 1 && peers[0].name_hash == hash64_text("n2"), "round %d", round);
+        cr_assert_eq(peers_file_write(directory, "n", peers, count), HENGE_OK);
+        cr_assert_neq(access(ids_path, F_OK), 0);
+    }
+    unlink(path);
+    rmdir(directory);
 }
 
 Test(generation_file, is_read_as_written_and_damage_is_reported) {
     char directory[] = "/tmp/henge-test-XXXXXX";
     char path[64];
     const struct generations written = {.latest = 1234567890123, .accepted = 1234567880000};
-    struct generations read = {1, 1};
+    struct generations read = {1, 1, true};
     cr_assert_not_null(mkdtemp(directory));
     cr_assert_eq(generation_file_read(directory, "n", &read), HENGE_OK);
     cr_assert(read.latest == 0 && read.accepted == 0);

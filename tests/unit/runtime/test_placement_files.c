@@ -29,7 +29,7 @@ static void begin(void) {
 }
 
 static void end(void) {
-    static const char *const suffixes[] = {"generation", "peers",     "peer_ids", "place",
+    static const char *const suffixes[] = {"generation", "peers",     "place",
                                            "ring",       "installed", "votes"};
     char path[DATA_PATH_BYTES];
     henge_runtime_destroy(runtime);
