@@ -33,8 +33,7 @@ static const struct {
     {"peers", "the node can rejoin only through its seeds after a restart"},
     {"ring", "a drain or weight change will not survive a restart"},
     {"installed", "a restarted node has no installed ring until another member sends it"},
-    {"owners", "keys may move if the whole cluster restarts"},
-    {"votes", "a minority may gain a majority if all of its members restart"},
+    {"owners", "keys may move, or a minority may gain a majority, if many members restart"},
     {"keys", "key rotation cannot complete"},
 };
 
@@ -152,17 +151,16 @@ static void keys_take(struct node_files *files) {
     explicit_bzero(&copy, sizeof(copy));
 }
 
-static const char *const owners_suffixes[] = {
-    [OWNERS_PART_RING] = "owners", [OWNERS_PART_VOTES] = "votes"};
-
 static void owners_take(struct node_files *files) {
-    for (enum owners_part part = OWNERS_PART_RING; part <= OWNERS_PART_VOTES; part++) {
-        const struct data_file file = file_of(files, owners_suffixes[part]);
-        const enum henge_status status =
-            owners_file_read(files->memory, &file, part, &files->owners);
-        if (status != HENGE_OK) {
-            set_aside(files, owners_suffixes[part], status);
-        }
+    const struct data_file file = file_of(files, "owners"), votes = file_of(files, "votes");
+    bool has_votes;
+    enum henge_status status = owners_file_read(files->memory, &file, &files->owners, &has_votes);
+    if (status != HENGE_OK) {
+        set_aside(files, "owners", status);
+    }
+    status = has_votes ? HENGE_OK : votes_file_read(files->memory, &votes, &files->owners);
+    if (status != HENGE_OK) {
+        set_aside(files, "votes", status);
     }
     /* Any digest but 0 will do, so that the first write replaces or empties the file. */
     files->owners_digest = files->owners != NULL && files->owners->size > 0;
@@ -326,17 +324,11 @@ static void installed_put(struct node_files *files, struct node_facts *facts,
 
 static void owners_put(struct node_files *files, const struct node_facts *facts,
                        struct failure *failure) {
-    if (facts->owners == NULL) {
-        return;
+    const struct data_file file = file_of(files, "owners");
+    if (facts->owners != NULL &&
+        is_written("owners", owners_file_write(files->memory, &file, facts->owners), failure)) {
+        files->owners_digest = facts->owners_digest;
     }
-    for (enum owners_part part = OWNERS_PART_RING; part <= OWNERS_PART_VOTES; part++) {
-        const struct data_file file = file_of(files, owners_suffixes[part]);
-        if (!is_written(owners_suffixes[part],
-                        owners_file_write(files->memory, &file, part, facts->owners), failure)) {
-            return;
-        }
-    }
-    files->owners_digest = facts->owners_digest;
 }
 
 bool node_files_lack_keys(const struct node_files *files, struct key_set_id id) {

@@ -2,7 +2,7 @@
 #include "membership/owners/saved_votes.h"
 #include "base/hash.h"
 
-enum { HEADER_BYTES = 81, MEMBER_BYTES = 17 };
+enum { HEADER_BYTES = 73, MEMBER_BYTES = 17 };
 enum { KIND_IS_APPROXIMATE = 128 };
 enum { HAS_WEIGHT = 1, IS_CONFIRMED = 2, IS_REPLACED = 4, IS_RESTORED = 128 /* never saved */ };
 
@@ -54,13 +54,11 @@ static void put_member(struct bytes_writer *writer, const struct missing_member 
                                    (member->is_replaced ? IS_REPLACED : 0)));
 }
 
-void saved_votes_put(struct bytes_writer *writer, const struct node_state *state,
-                     uint64_t ring_hash) {
+void saved_votes_put(struct bytes_writer *writer, const struct node_state *state) {
     const struct owner_list *list = state->owners;
     const struct list_version *version = &list->version;
     bytes_put_u64(writer, state->settings.ring_parameters);
     bytes_put_u64(writer, state->settings.label_hash);
-    bytes_put_u64(writer, ring_hash);
     bytes_put_u8(writer, version->kind | (version->is_approximate ? KIND_IS_APPROXIMATE : 0));
     bytes_put_u64(writer, version->lineage);
     bytes_put_u64(writer, node_state_has_current_list(state) ? node_state_wall_ms(state)
@@ -110,7 +108,6 @@ static bool get_header(struct bytes_reader *reader, const struct node_state *sta
     saved->is_foreign =
         ring_parameters != settings->ring_parameters ||
         (label_hash != settings->label_hash && label_hash != settings->accepted_label_hash);
-    saved->ring_hash = bytes_get_u64(reader);
     const uint8_t kind = bytes_get_u8(reader);
     saved->version.kind = kind & (KIND_IS_APPROXIMATE - 1);
     saved->version.is_approximate = (kind & KIND_IS_APPROXIMATE) != 0;

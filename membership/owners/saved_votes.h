@@ -3,7 +3,6 @@
  *
  *     u64  hash of the ring parameters
  *     u64  hash of the label
- *     u64  hash of the saved ring that belongs to it
  *     u8   enum list_kind, plus 128 if the lineage is approximate
  *     u64  lineage
  *     u64  when a majority last confirmed the list, in ms since 1970, or 0
@@ -28,7 +27,7 @@
 
 struct saved_votes {
     struct list_version version;
-    uint64_t ring_hash, saved_ms;
+    uint64_t saved_ms;
     uint32_t unrestored; /* the other owners that have not been completed yet */
     bool is_foreign;     /* it is another cluster's, and has no members */
     struct map by_name;  /* maps a name hash to an index of `members` */
@@ -43,8 +42,7 @@ struct saved_votes {
  * size. */
 uint64_t saved_votes_digest(const struct node_state *state);
 size_t saved_votes_size(const struct node_state *state);
-void saved_votes_put(struct bytes_writer *writer, const struct node_state *state,
-                     uint64_t ring_hash);
+void saved_votes_put(struct bytes_writer *writer, const struct node_state *state);
 
 /* Fails with HENGE_CORRUPT or HENGE_NO_MEMORY. */
 enum henge_status saved_votes_parse(struct bytes_reader reader, const struct node_state *state,

@@ -98,7 +98,7 @@ struct saved_owners *owners_save(const struct owners *owners, struct memory *mem
         put_ring(&writer, state);
     }
     if (saved->size > saved->ring_size) {
-        saved_votes_put(&writer, state, hash64(saved->bytes, saved->ring_size));
+        saved_votes_put(&writer, state);
     }
     return saved;
 }
@@ -270,12 +270,6 @@ enum henge_status owners_restore(struct owners *owners, const struct saved_owner
     }
     if (owners->saved != NULL && owners->saved->is_foreign && !MUTANT(FOREIGN_LIST_RESTORED)) {
         return HENGE_CONFLICT;
-    }
-    /* The parts are stored separately, so a crash or an earlier release may have changed just
-     * one. */
-    if (has_votes(owners) && owners->saved->ring_hash != hash64(saved->bytes, saved->ring_size) &&
-        !MUTANT(STALE_VOTES_RESTORED)) {
-        saved_votes_release(&owners->saved, state);
     }
     if (saved->ring_size == 0 || !node_state_keeps_dead_owners(state)) {
         return status;

@@ -4,14 +4,17 @@
 #include "core/storage/owners_file.h"
 #include "tests/fuzz/fuzz.h"
 
-/* The two files have one format, so both parts are read, or neither. */
 static void read_owners(struct memory *memory) {
     const struct data_file ring = {.directory = ".", .name = "n", .suffix = "owners"};
     const struct data_file votes = {.directory = ".", .name = "n", .suffix = "votes"};
-    struct saved_owners *saved = NULL;
-    const enum henge_status status = owners_file_read(memory, &ring, OWNERS_PART_RING, &saved);
-    ASSERT(owners_file_read(memory, &votes, OWNERS_PART_VOTES, &saved) == status);
-    ASSERT(status == HENGE_OK ? saved->size == 2 * saved->ring_size : saved == NULL);
+    struct saved_owners *saved;
+    bool has_votes;
+    const enum henge_status status = owners_file_read(memory, &ring, &saved, &has_votes);
+    ASSERT((status == HENGE_OK) == (saved != NULL));
+    ASSERT(saved == NULL || has_votes || saved->size == saved->ring_size);
+    if (!has_votes) {
+        ASSERT(votes_file_read(memory, &votes, &saved) == status);
+    }
     saved_owners_destroy(memory, saved);
 }
 

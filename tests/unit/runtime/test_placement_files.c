@@ -30,7 +30,7 @@ static void begin(void) {
 
 static void end(void) {
     static const char *const suffixes[] = {"generation", "peers",     "place",
-                                           "ring",       "installed", "votes"};
+                                           "ring",       "installed", "owners"};
     char path[DATA_PATH_BYTES];
     henge_runtime_destroy(runtime);
     for (size_t i = 0; i < sizeof(suffixes) / sizeof(suffixes[0]); i++) {

@@ -99,7 +99,7 @@ Test(token_selection, tokens_survive_a_restart_with_a_data_dir, .timeout = 120) 
     b = nodes_start(runtime, &durable, "b", a);
     cr_assert_eq(look(b, "b").choices_bytes, 0, "the setting says first places");
     henge_runtime_destroy(runtime);
-    static const char *const files[] = {"generation", "peers", "place", "votes"};
+    static const char *const files[] = {"generation", "peers", "place", "owners"};
     for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++) {
         char path[64];
         snprintf(path, sizeof(path), "%s/b.%s", directory, files[i]);
