@@ -178,6 +178,7 @@ static void receive_join(struct membership *membership, struct incoming_message 
         request.reply.predecessor = (uint8_t)predecessors_fate(
             &membership->predecessors, state, membership_known_side(membership), &request.joiner);
     }
+    request.reply.is_minority = owners_know_minority(membership->owners);
     request.reply.has_join_burst = lazy_push_is_holding(&membership->lazy_push);
     if (request.reply.has_join_burst) {
         pause_for_burst(membership, table_size(&state->table));
@@ -254,6 +255,9 @@ static void receive_join_reply(struct membership *membership, struct incoming_me
     if (reply.held_kind == HELD_SAME_BOOT && reply.held.status != HENGE_ALIVE) {
         struct update held = {.name_hash = state->name_hash, .liveness = reply.held};
         (void)membership_apply_to_self(membership, &held, NULL, incoming);
+    }
+    if (reply.is_minority) {
+        owners_joined_minority(membership->owners);
     }
     apply_join_table(membership, incoming, &reply);
 }

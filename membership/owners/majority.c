@@ -5,8 +5,9 @@
  *                                   ^------ sees a newer list, or an older cluster's ---------'
  *
  * Until it is first informed, a node without a saved list cannot tell who is new, and lets every
- * owner vote. It claims no majority if the first peer with a list has none. Nodes that found a
- * cluster by mistake do claim one, until they meet a node that has the real list. */
+ * owner vote. So it inherits its side from its seed, and from the peers that have a list
+ * (own_side.h). Nodes that found a cluster by mistake do claim a majority, until they meet a node
+ * that has the real list. */
 #include "base/min_max.h"
 #include "base/mutant.h"
 #include "membership/owners/owners_internal.h"
@@ -54,7 +55,8 @@ static void found_cluster(struct owners *owners) {
 void majority_answered(struct owners *owners, const struct wire_owners *page) {
     const struct list_summary *peer = &page->summary;
     /* A node that has just found its cluster may have a table that does not show the partition. */
-    if (owners->phase == PHASE_FETCHING && !owners->knows_side && page->is_minority &&
+    const bool is_in_doubt = !owners->knows_side || owners->side.inherits_minority;
+    if (owners->phase == PHASE_FETCHING && is_in_doubt && page->is_minority &&
         !MUTANT(MINORITY_NOT_INHERITED)) {
         own_side_presume_minority(&owners->side);
     }
@@ -63,6 +65,8 @@ void majority_answered(struct owners *owners, const struct wire_owners *page) {
     owners->knows_side |= !peer->is_forming || peer->live == owners->list.live_digest;
     if (!peer->is_forming) {
         owners->waiting_ns = owners->state->now_ns;
+        own_side_inherit(&owners->side, owners->state,
+                         page->is_minority && !MUTANT(GUESSED_VOTES_DECIDE));
     }
 }
 

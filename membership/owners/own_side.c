@@ -93,8 +93,9 @@ void own_side_update(struct own_side *side, const struct node_state *state) {
     side->history.current = update_standing(&side->cluster, state, deciding_group(state), sample);
     (void)update_standing(&side->role, state, GROUP_ROLE,
                           role_sample != NULL ? role_sample : sample);
+    side->inherits_minority &= state->owners->is_forming;
     /* The table of a node that is shut out shows a majority, but that has gone on without it. */
-    if (side->presumes_minority || node_state_is_shut_out(state)) {
+    if (side->presumes_minority || side->inherits_minority || node_state_is_shut_out(state)) {
         side->history.current = SIDE_MINORITY;
         side->cluster.has_majority = side->role.has_majority = false;
     }
@@ -102,6 +103,11 @@ void own_side_update(struct own_side *side, const struct node_state *state) {
 
 void own_side_presume_minority(struct own_side *side) {
     side->presumes_minority = side->wants_quorum_check = true;
+}
+
+void own_side_inherit(struct own_side *side, const struct node_state *state, bool is_minority) {
+    side->inherits_minority = is_minority;
+    own_side_update(side, state);
 }
 
 void own_side_healed(struct own_side *side, const struct node_state *state) {

@@ -3,7 +3,11 @@
  * It needs a majority of the voters, so that newcomers cannot create one, and also of all owners,
  * since other nodes may already have confirmed the newcomers. It reaches the members that are
  * ALIVE, less those that a quorum check (quorum_check.h) shows to be out of reach. A failed probe
- * starts a quorum check, so a healthy cluster has none. Gossip thread only. */
+ * starts a quorum check, so a healthy cluster has none.
+ *
+ * While its list is forming, a node lets every owner vote, so its own count would give a majority
+ * to a minority that has grown. Until it has a real list, it therefore has no majority if the last
+ * peer that knows its side has none. Gossip thread only. */
 #ifndef MEMBERSHIP_OWNERS_OWN_SIDE_H
 #define MEMBERSHIP_OWNERS_OWN_SIDE_H
 
@@ -26,6 +30,7 @@ struct own_side {
     uint64_t unverified_ns;      /* when it last lacked a majority; 0 once its return is verified */
     bool wants_quorum_check;
     bool presumes_minority; /* until that check has ended */
+    bool inherits_minority; /* until the list has formed, or a peer reports a majority */
 };
 
 void own_side_init(struct own_side *side);
@@ -38,11 +43,18 @@ void own_side_healed(struct own_side *side, const struct node_state *state);
 void own_side_paused(struct own_side *side, const struct node_state *state);
 /* Call this when a starting node may be in a minority. Its table may not show that yet. */
 void own_side_presume_minority(struct own_side *side);
+/* Call this when a peer that knows its side has stated it. */
+void own_side_inherit(struct own_side *side, const struct node_state *state, bool is_minority);
 void own_side_answered(struct own_side *side, struct node_state *state,
                        const struct identity_answer *answer);
 /* Call this when a member that was unreachable has answered a ping. */
 void own_side_reached(struct own_side *side, struct node_state *state, uint32_t slot);
 
+/* The side that this node reports to its peers. An inconclusive quorum check does not restore a
+ * lost majority, here or there. */
+static inline enum side own_side_stated(const struct own_side *side) {
+    return side->cluster.has_majority ? side->history.current : SIDE_MINORITY;
+}
 /* The side in the electorate alone, which is what confirms the list of owners. */
 enum side own_side_among_voters(const struct own_side *side, const struct node_state *state);
 /* The group in which this node does worst. Members that seem ALIVE but are probably out of reach

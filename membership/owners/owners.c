@@ -174,6 +174,12 @@ void owners_were_absent(struct owners *owners, uint64_t delay_ns) {
     repair_start(owners, delay_ns);
 }
 
+void owners_joined_minority(struct owners *owners) {
+    if (!MUTANT(SEED_SIDE_IGNORED)) {
+        own_side_inherit(&owners->side, owners->state, true);
+    }
+}
+
 /* Its table is out of date, so the members that are dead in it may long be back. */
 void owners_rejoined(struct owners *owners) {
     if (!MUTANT(REJOIN_KEEPS_MAJORITY)) {
@@ -228,6 +234,11 @@ bool owners_have_majority(const struct owners *owners) {
 
 bool owners_have_role_majority(const struct owners *owners) {
     return owners->side.role.has_majority && node_state_is_active(owners->state);
+}
+
+bool owners_know_minority(const struct owners *owners) {
+    return owners->list.is_forming ? owners->side.inherits_minority
+                                   : own_side_stated(&owners->side) == SIDE_MINORITY;
 }
 
 struct head_count owners_head_count(const struct owners *owners) {

@@ -67,6 +67,8 @@ void owners_healed(struct owners *owners);
 void owners_paused(struct owners *owners, uint64_t pause_ns);
 /* This node has counted an absence, and can catch up after `delay_ns`. */
 void owners_were_absent(struct owners *owners, uint64_t delay_ns);
+/* A seed that knows itself to be in a minority has admitted this node. */
+void owners_joined_minority(struct owners *owners);
 /* This node had left or been evicted, and is joining again. */
 void owners_rejoined(struct owners *owners);
 /* Call this just before a running node switches to the storage policy. */
@@ -88,6 +90,8 @@ void owners_stop_awaiting(struct owners *owners, uint64_t wall_ms);
 
 bool owners_have_majority(const struct owners *owners);
 bool owners_have_role_majority(const struct owners *owners);
+/* True if this node is in a minority, and that is more than a guess. */
+bool owners_know_minority(const struct owners *owners);
 /* The group in which this node does worst. Members that seem ALIVE but are probably out of reach
  * count as suspects. */
 struct head_count owners_head_count(const struct owners *owners);

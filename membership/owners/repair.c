@@ -151,8 +151,7 @@ static void receive_request(struct owners *owners, const struct incoming_message
                             const struct wire_owners *request) {
     struct node_state *state = owners->state;
     const struct list_summary own = summarize(owners), *peer = &request->summary;
-    /* An inconclusive quorum check does not restore a lost majority, here or at the peer. */
-    const enum side side = own.has_majority ? owners->side.history.current : SIDE_MINORITY;
+    const enum side side = own_side_stated(&owners->side);
     const struct wire_owners page = {.summary = own,
                                      .has_list = request->cursor != 0 ||
                                                  list_is_wanted(&own, peer, margin_ms(state)),

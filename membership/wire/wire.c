@@ -11,6 +11,7 @@ enum {
     HELD_KIND_MASK = 3,
     HELD_HAS_CHOICES = 4,     /* in the same byte as the kind */
     REPLY_HAS_JOIN_BURST = 8, /* likewise */
+    REPLY_IS_MINORITY = 64,
     UPDATE_STATUS_MASK = 3,
     UPDATE_HAS_RECORD = 4,
     UPDATE_IS_EVICTED = 8,
@@ -296,6 +297,7 @@ void wire_join_reply_put(struct bytes_writer *writer, const struct wire_join_rep
     bytes_put_u8(writer, reply->result);
     bytes_put_u8(writer, (uint8_t)(reply->held_kind | (reply->has_tokens ? HELD_HAS_CHOICES : 0) |
                                    (reply->has_join_burst ? REPLY_HAS_JOIN_BURST : 0) |
+                                   (reply->is_minority ? REPLY_IS_MINORITY : 0) |
                                    reply->predecessor << REPLY_FATE_SHIFT));
     bytes_put_u8(writer, reply->is_complete);
     bytes_put_u32(writer, reply->request_id);
@@ -325,6 +327,7 @@ bool wire_join_reply_get(struct bytes_reader *reader, struct wire_join_reply *re
     reply_out->held_kind = held & HELD_KIND_MASK;
     reply_out->has_tokens = (held & HELD_HAS_CHOICES) != 0;
     reply_out->has_join_burst = (held & REPLY_HAS_JOIN_BURST) != 0;
+    reply_out->is_minority = (held & REPLY_IS_MINORITY) != 0;
     reply_out->predecessor = held >> REPLY_FATE_SHIFT & REPLY_FATE_MASK;
     reply_out->is_complete = bytes_get_u8(reader);
     reply_out->request_id = bytes_get_u32(reader);

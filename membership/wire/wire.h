@@ -75,7 +75,8 @@ bool wire_join_get(struct bytes_reader *reader, struct wire_join *join_out);
  *
  *     u8   result
  *     u8   bits 0..1 held kind; bit 2: the token choices of the one held follow below;
- *          bit 3: a join burst is in progress; bits 4..5: the fate of the joiner's predecessor
+ *          bit 3: a join burst is in progress; bits 4..5: the fate of the joiner's predecessor;
+ *          bit 6: the seed knows that it is in a minority
  *     u8   1: the updates are the whole table
  *     u32  request id
  *     13   liveness held: u64 generation, u32 version, u8 status
@@ -109,6 +110,7 @@ struct wire_join_reply {
     uint8_t predecessor; /* enum predecessor_fate */
     uint8_t is_complete; /* otherwise the joiner pulls the table over a stream */
     bool has_join_burst; /* the seed is batching new members: lazy_push.h */
+    bool is_minority;    /* owners_know_minority */
     uint32_t request_id;
     struct liveness held;
     struct henge_address held_address; /* family 0 if unknown */

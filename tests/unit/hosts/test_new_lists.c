@@ -83,3 +83,20 @@ Test(new_lists, a_peer_that_lacks_members_grants_them_no_votes) {
     run(3 * MINUTE);
     cr_assert_eq(with_majority(), 0);
 }
+
+/* A scheduler replaces the five owners that it has lost. Each new one starts before the previous
+ * one has a list that names it. */
+static void start_five_in_minority(void) {
+    form(HOSTS(0, 8));
+    partition(HOSTS(4, 8));
+    settle();
+    for (int host = 9; host <= 13; host++) {
+        start(HOST(host), host % 2 == 0 ? host - 1 : host % 4);
+        cr_assert_eq(with_majority(), HOSTS(4, 8), "h%d has joined", host);
+    }
+    expect_majority_for(20 * SECOND, HOSTS(4, 8));
+}
+
+Test(new_lists, servers_that_start_together_in_a_minority_never_claim_a_majority) {
+    repeat(start_five_in_minority, 8);
+}
