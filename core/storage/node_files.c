@@ -411,7 +411,7 @@ enum henge_status node_files_write(struct node_files *files, struct node_facts *
     keys_put(files, &failure); /* immediately, because another member is waiting for it */
     const bool is_early = runtime_clock_now(files->clock) < files->write_after_ns && !is_last;
     /* Earlier releases cannot read today's lists of owners and peers. */
-    const bool keeps_lists = facts->is_first_start && files->previous_generation != 0;
+    const bool keeps_lists = facts->is_first_start && !files->is_unused;
     /* State that determines ownership is not delayed either, unless the disk is failing. */
     if (!is_early || !files->is_failing) {
         tokens_put(files, &facts->tokens, &failure);

@@ -158,7 +158,8 @@ static void peer_fill(struct peer_record *peer, const struct topology_member *me
                    member->zone);
     boot_id_mark(peer->boot_id,
                  &(struct henge_version){.features = HENGE_FEATURE_HEALTH | HENGE_FEATURE_TOPOLOGY |
-                                                     HENGE_FEATURE_PARTITIONS});
+                                                     HENGE_FEATURE_PARTITIONS |
+                                                     HENGE_FEATURE_OWNER_DIGEST});
     topology_report_write(
         &(struct topology_report){.cluster_id = SAMPLE_CLUSTER_ID,
                                   .disk_id = process == PROCESS_OTHER_DISK ? OTHER_DISK : DISK,

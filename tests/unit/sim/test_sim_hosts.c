@@ -1,4 +1,5 @@
 /* What is asked of hosts, and their clocks: restarts, places, leaving, metadata, drift. */
+#include "membership/state/record_marks.h"
 #include "henge/members.h"
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
@@ -54,7 +55,7 @@ Test(sim_hosts, the_generation_is_kept_when_the_wall_clock_goes_back) {
     world_act(SIM_CLOCK_STEP, 3, -3600 * 1000, 0);
     restart(3, SECONDS(1), 0);
     world_run(SECONDS(1));
-    cr_assert_eq(generation(3), before + 1);
+    cr_assert_eq(generation(3), before + MARKS_ALL + 1);
     /* Without what was kept, only the wall clock is left; the others tell it better. */
     restart(3, SECONDS(1), SIM_RESTART_FORGETS);
     world_run(SECONDS(1));
@@ -163,7 +164,7 @@ Test(sim_hosts, metadata_reaches_all) {
     world_run(SECONDS(2));
     for (uint32_t host = 0; host < 10; host++) {
         const struct record *record = sim_look(world.sim, host, 3)->record;
-        cr_assert_eq(record->payload_version, before + 2);
+        cr_assert_eq(record->payload_version, before + 2 * (MARKS_ALL + 1));
         cr_assert_str_eq(record_metadata(record)[1], "2");
     }
 }
