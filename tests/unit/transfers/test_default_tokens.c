@@ -102,7 +102,8 @@ Test(default_tokens, a_joiner_fetches_only_the_chosen_ranges_and_before_it_is_ac
     stores_options.settle_ms = 50;
     (void)start_all();
     stores_start(NEW, 0);
-    while (!look(NEW).has_chosen) {
+    for (int i = 0; !look(NEW).has_chosen; i++) {
+        cr_assert_lt(i, 1000, "it does not choose");
         cr_assert_eq(stores[NEW][0].fetches, 0);
         stores_run(10);
     }

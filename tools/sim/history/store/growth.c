@@ -5,6 +5,8 @@
 #include "tools/sim/history/judge/judge.h"
 
 enum { FORMER_MEMBER_BYTES = 96, PATIENCE = 60 /* in periods */ };
+/* So few members each own the whole ring, which is one range. Further ones split it up. */
+enum { WHOLE_RING_MEMBERS = 3, SPLIT_RING_BYTES = 256 };
 
 static size_t saved_bytes(const struct server *server) {
     return directory_bytes(server->machine.data_dir, ".store-");
@@ -14,10 +16,13 @@ static size_t saved_bytes(const struct server *server) {
  * vary with the tokens, and grow with the number of members. */
 static bool check_state_size(struct cluster *cluster, struct detail *detail_out) {
     const struct servers side = cluster_side(cluster, 0);
+    const bool is_split =
+        cluster->shape.members[ROLE_PLAIN] <= WHOLE_RING_MEMBERS && side.count > WHOLE_RING_MEMBERS;
     const size_t limit = store_of(cluster)->founded_bytes * 3 / 2 *
                              max_of(side.count, cluster->shape.members[ROLE_PLAIN]) /
                              cluster->shape.members[ROLE_PLAIN] +
-                         (size_t)(cluster->servers_count - side.count) * FORMER_MEMBER_BYTES;
+                         (size_t)(cluster->servers_count - side.count) * FORMER_MEMBER_BYTES +
+                         (is_split ? SPLIT_RING_BYTES : 0);
     for (uint32_t i = 0; i < side.count; i++) {
         const struct engine *engine = engine_of(side.all[i]);
         const uint32_t holders =
