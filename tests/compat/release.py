@@ -10,7 +10,7 @@ def build_release(build: str, commit: str, *targets: str) -> Path:
                           stdout=subprocess.PIPE, text=True)
     if done.returncode != 0:
         sys.exit(done.returncode)
-    return Path(done.stdout.strip())
+    return Path(done.stdout.strip()).resolve()
 
 
 def libraries_of(build: str) -> dict[str, str]:
