@@ -306,6 +306,10 @@ void command_run(struct session *session, const struct command *command) {
     if (session->read_ahead.pages != 0 && !resp_is_word(command->arguments[0], "scan")) {
         read_ahead_end(session);
     }
+    /* Here, because a SELECT can also be refused without running: before AUTH, or with its block. */
+    if (command->count > 1 && resp_is_word(command->arguments[0], "select")) {
+        session->wants_other_database |= !resp_is_word(command->arguments[1], "0");
+    }
     if (signature == NULL || !signature_accepts(signature, command)) {
         reject(session, signature, command);
     } else if (session->needs_password && (signature->flags & NO_AUTH) == 0) {

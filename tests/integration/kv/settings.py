@@ -139,6 +139,10 @@ def refused_select(client):
     *_, aborted, pong = client.pipeline([["multi"], ["set", "n", 0], ["exec"], ["ping"]])
     assert aborted.startswith("-EXECABORT") and pong == "PONG"
     assert client("select", 0) == "OK"
+    for attempt in [["multi"], ["select", 1], ["exec"]], [["select", 1, 2]]:
+        *_, refusal, read = client.pipeline([*attempt, ["get", "n"]])
+        assert refusal.startswith("-E") and "SELECT was refused" in read, attempt
+        assert client("select", 0) == "OK"
 
 
 def standalone_on_another_address():
