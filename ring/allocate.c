@@ -8,20 +8,28 @@ enum { SPARE_PART = 16, SPARE_POINTS = 128, SPARE_SLOTS = 4 };
 
 _Static_assert(RING_POINTS_MAX < INT32_MAX, "indexes of points are 32 bits wide");
 
-/* The maximum mean number of points per cell. The minimum is half of that, except in tiny rings. */
+/* The maximum mean number of points per cell. */
 static size_t cell_points_for(size_t points_count, bool is_compact) {
     if (is_compact) {
         return COMPACT_POINTS_MEAN;
     }
-    return points_count <= SMALL_POINTS_MAX ? CELL_POINTS_MEAN / 2 : CELL_POINTS_MEAN;
+    return points_count <= SMALL_POINTS_MAX ? SMALL_POINTS_MEAN : CELL_POINTS_MEAN;
 }
 
-unsigned cell_bits_for(size_t points_count, bool is_compact) {
-    unsigned bits = CELL_BITS_MIN;
-    while (cell_points_for(points_count, is_compact) << bits < points_count) {
-        bits++;
+/* A narrow ring needs a power of two. A large one takes the next eighth between two powers: with
+ * fuller cells too many keys fall in gaps, and with emptier ones they miss the cache. A different
+ * number of cells needs a rebuild, so the steps are no smaller than that. */
+size_t cells_count_for(size_t points_count, bool is_compact) {
+    const size_t mean = cell_points_for(points_count, is_compact);
+    size_t count = CELLS_MIN;
+    while (mean * count < points_count) {
+        count *= 2;
     }
-    return bits;
+    const size_t step = count / 16;
+    while (mean == CELL_POINTS_MEAN && mean * (count - step) >= points_count) {
+        count -= step;
+    }
+    return count;
 }
 
 /* Capacity beyond what the cells are sized for is useless, since that many points need more
@@ -60,8 +68,7 @@ struct henge_ring *ring_allocate(struct memory *memory, size_t slots_count, size
 struct henge_ring *ring_allocate_extended(struct memory *memory, size_t slots_count,
                                           size_t points_count, size_t name_bytes, bool is_compact,
                                           size_t extra_bytes) {
-    const unsigned bits = cell_bits_for(points_count, is_compact);
-    const size_t cells_count = (size_t)1 << bits;
+    const size_t cells_count = cells_count_for(points_count, is_compact);
     const size_t points_capacity = points_capacity_for(points_count, cells_count, is_compact);
     const size_t slots_capacity = slots_count + slots_count / SPARE_PART + SPARE_SLOTS;
     const struct layout at = layout_of(cells_count, points_capacity, slots_capacity, name_bytes);
@@ -76,7 +83,7 @@ struct henge_ring *ring_allocate_extended(struct memory *memory, size_t slots_co
     *ring = (struct henge_ring){.kernel = is_narrow ? &kernel_narrow : ring_kernel_best(),
                                 .cells = (void *)(block + at.cells),
                                 .replicas = (void *)(block + at.replicas),
-                                .shift = 64 - bits,
+                                .cells_count = (uint32_t)cells_count,
                                 .points_count = (uint32_t)points_count,
                                 .points = (void *)(block + at.points),
                                 .starts = (void *)(block + at.starts),
@@ -90,6 +97,7 @@ struct henge_ring *ring_allocate_extended(struct memory *memory, size_t slots_co
                                 .name_bytes = (uint16_t)name_bytes,
                                 .is_compact = is_compact};
     if (is_narrow) {
+        const unsigned bits = (unsigned)__builtin_ctzll(cells_count);
         ring->header =
             (struct henge_inline_ring){.layout = HENGE_INLINE_LAYOUT,
                                        .shift = 64 - bits - CELL_PART_BITS - PART_KEY_BITS,

@@ -6,14 +6,15 @@
  * A cell therefore depends only on its own points and on the owners at the first point after it. If
  * those owners are unchanged, so are all cells before that point. cells_refill relies on this. */
 #include "ring/ring_internal.h"
+#include "ring/point_search.h"
 #include "ring/zoned_owners.h"
 #include <string.h>
 
 void starts_fill(struct henge_ring *ring) {
-    const size_t cells = ring_cells_count(ring);
+    const size_t cells = ring->cells_count;
     size_t cell = 0;
     for (uint32_t i = 0; i < ring->points_count; i++) {
-        for (; cell <= ring->points[i] >> ring->shift; cell++) {
+        for (; cell <= ring_cell_index(ring, ring->points[i]); cell++) {
             ring->starts[cell] = i;
         }
     }
@@ -29,10 +30,11 @@ static void fill_sixteen(void *to, uint16_t value) {
     *(sixteen_words *)to = value + (sixteen_words){0};
 }
 
-struct gap gap_find(const uint64_t *points, size_t count, uint64_t cell_end) {
+struct gap gap_find(const uint64_t *points, size_t count, size_t cell, size_t cells_count) {
     if (count <= CELL_THRESHOLDS) {
         return (struct gap){count, count};
     }
+    const uint64_t cell_end = UINT64_MAX / cells_count * (cell + 1);
     const size_t surplus = count - CELL_THRESHOLDS;
     size_t first = 1;
     uint64_t least = UINT64_MAX;
@@ -54,8 +56,7 @@ static struct zoned_owners wide_fill(struct henge_ring *ring, size_t number,
     struct ring_replica_line *line = &ring->replicas[number];
     const size_t start = ring->starts[number];
     const size_t count = ring->starts[number + 1] - start;
-    const uint64_t cell_end = ((uint64_t)(number + 1) << ring->shift) - 1;
-    const struct gap gap = gap_find(&ring->points[start], count, cell_end);
+    const struct gap gap = gap_find(&ring->points[start], count, number, ring->cells_count);
     /* The entry after the cell's last point has the owners at the next point. Later entries are
      * never read, but equal rings must be byte-identical. */
     fill_sixteen(cell->thresholds, INT16_MAX);
@@ -115,7 +116,7 @@ static struct zoned_owners narrow_fill(struct henge_ring *ring, size_t number,
     size_t i = ring->starts[number + 1];
     /* The part of the following point. The ring's last part has no successor to supply the next
      * owner. */
-    uint32_t above = number + 1 == ring_cells_count(ring) ? CELL_PARTS - 1 : CELL_PARTS;
+    uint32_t above = number + 1 == ring->cells_count ? CELL_PARTS - 1 : CELL_PARTS;
     uint32_t point = i > start ? part_and_key(ring, i - 1) : 0;
     parts_fill(&cell, point >> PART_KEY_BITS, CELL_PARTS - 1, owners);
     while (i-- > start) {
@@ -149,7 +150,7 @@ static void cell_fill(struct henge_ring *ring, size_t number, struct first_owner
 void cells_fill(struct henge_ring *ring) {
     starts_fill(ring);
     struct first_owners at = ring_exact_owners(ring, 0);
-    for (size_t cell = ring_cells_count(ring); cell-- > 0;) {
+    for (size_t cell = ring->cells_count; cell-- > 0;) {
         cell_fill(ring, cell, &at);
     }
 }
@@ -170,8 +171,8 @@ static inline struct first_owners first_entry(const struct henge_ring *ring, siz
 }
 
 struct first_owners cell_owners_at(const struct henge_ring *ring, size_t index) {
-    const size_t next = (ring->points[index] >> ring->shift) + 1;
-    const struct first_owners after = first_entry(ring, next < ring_cells_count(ring) ? next : 0);
+    const size_t next = ring_cell_index(ring, ring->points[index]) + 1;
+    const struct first_owners after = first_entry(ring, next < ring->cells_count ? next : 0);
     struct zoned_owners at = with_zones(ring, after);
     for (size_t i = ring->starts[next]; i-- > index;) {
         at = prepend(at, with_zone(ring, point_slot(ring->points[i])));
@@ -212,7 +213,7 @@ static size_t last_marked(const uint64_t *marks, size_t end) {
 /* Works from the last marked cell to the first. A cell whose first owners change marks its
  * predecessor. When a ring gains or loses its second or third zone, this affects every cell. */
 void cells_refill(struct henge_ring *ring, uint64_t *marks, const uint8_t *change_of_slot) {
-    const size_t cells = ring_cells_count(ring);
+    const size_t cells = ring->cells_count;
     const struct first_owners after_last = ring_exact_owners(ring, 0);
     const struct first_owners shown = first_entry(ring, 0);
     if (!is_unaffected(ring, change_of_slot, &shown, &after_last)) {
@@ -239,17 +240,13 @@ enum { GAP_WALK_MAX = 16 };
  * key equals the threshold or the gap is long. */
 static inline bool gap_rest(const struct henge_ring *ring, uint64_t hash, size_t entry,
                             struct gap *rest_out) {
-    const size_t cell = hash >> ring->shift;
+    const size_t cell = ring_cell_index(ring, hash);
     const size_t first = ring->starts[cell] + entry;
     const size_t end = ring->starts[cell + 1] + entry - CELL_THRESHOLDS;
     if (ring->cells[cell].thresholds[entry] == ring_key(ring, hash) || end - first > GAP_WALK_MAX) {
         return false;
     }
-    size_t at = first;
-    for (size_t i = first; i < end; i++) {
-        at += ring->points[i] < (hash & POINT_TOKEN_MASK); /* no branch depends on the loads */
-    }
-    *rest_out = (struct gap){at, end};
+    *rest_out = (struct gap){point_search(ring->points, first, end, hash), end};
     return true;
 }
 
@@ -271,7 +268,7 @@ enum henge_status cell_search_route(const struct henge_ring *ring, uint64_t hash
     if (!gap_rest(ring, hash, entry, &rest)) {
         return ring_exact_route(ring, hash, count, route_out);
     }
-    const struct ring_replica_line *line = &ring->replicas[hash >> ring->shift];
+    const struct ring_replica_line *line = &ring->replicas[ring_cell_index(ring, hash)];
     struct zoned_owners at = {with_zone(ring, slot_at(ring, rest.end)),
                               with_zone(ring, line->seconds[entry]),
                               with_zone(ring, line->thirds[entry])};

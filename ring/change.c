@@ -101,7 +101,7 @@ static enum henge_status compare(struct change *change) {
 }
 
 static enum henge_status allocate_points(struct change *change) {
-    const size_t marks = ring_cells_count(change->ring) / 64 + 1;
+    const size_t marks = change->ring->cells_count / 64 + 1;
     change->removed_count = change->ring->points_count - change->kept_count;
     change->added_count = change->members.points_count - change->kept_count;
     change->points_bytes = (2 * change->added_count + marks) * sizeof(uint64_t) +
@@ -203,7 +203,7 @@ static bool has_same_cells(const struct henge_ring *ring, const struct ring_para
                            const struct ring_members *members) {
     return ring->partitions == 0 && parameters->partitions == NULL &&
            ring->is_compact == parameters->is_compact &&
-           cell_bits_for(members->points_count, ring->is_compact) == 64 - ring->shift &&
+           cells_count_for(members->points_count, ring->is_compact) == ring->cells_count &&
            is_narrow_for(members->slots_count, members->points_count) == ring_is_narrow(ring);
 }
 
@@ -245,7 +245,7 @@ enum henge_status ring_apply(struct memory *memory, struct henge_ring *ring,
 static struct henge_ring *copy(struct memory *memory, const struct henge_ring *old,
                                const struct ring_members *members) {
     const size_t slots = old->slots_count;
-    const size_t cells = ring_cells_count(old);
+    const size_t cells = old->cells_count;
     struct henge_ring *ring = ring_allocate(memory, max_of(slots, members->slots_count),
                                             max_of(old->points_count, members->points_count),
                                             old->name_bytes, old->is_compact);

@@ -22,11 +22,16 @@ struct endpoint_entry {
     uint32_t zone; /* equal for members that advertise the same region and zone */
 };
 
+_Static_assert(sizeof(struct endpoint_entry) == sizeof(struct henge_endpoint) &&
+                   offsetof(struct endpoint_entry, address) ==
+                       offsetof(struct henge_endpoint, address),
+               "batches and henge/inline.h read an entry as an endpoint");
+
 struct endpoint_lookup;
 struct nearby_table;
 
 /* henge_view_locate and henge_view_locate_many. `replicas` is valid and has no flags, and `count`
- * is at most GROUP_HASHES. They are wait-free. `group` is NULL if it would be no faster than
+ * is in 1..GROUP_HASHES. They are wait-free. `group` is NULL if it would be no faster than
  * `one`. */
 struct locator {
     enum henge_status (*one)(const struct endpoint_lookup *lookup, uint64_t hash, size_t replicas,
@@ -48,6 +53,7 @@ struct endpoint_lookup {
     struct locator first, nearby; /* without and with HENGE_LOCATE_NEARBY */
     const struct henge_ring *ring;
     const struct endpoint_entry *entries; /* by slot; covers every slot of the ring */
+    /* Covers every 16-bit value, so one test finds both a member that is down and a sentinel. */
     const _Atomic uint8_t *up_by_slot;
     _Atomic(const struct nearby_table *) nearby_table; /* NULL until it has been built */
     uint32_t zone;                                     /* of the caller */
@@ -62,6 +68,8 @@ struct endpoint_lookup {
     /* The general case of `all`. */
     enum henge_status (*search_all)(const struct endpoint_lookup *lookup, uint64_t hash,
                                     size_t replicas, struct henge_owners *owners_out);
+    /* See key_hashes.h. */
+    void (*hash_keys)(const struct henge_key *keys, size_t count, uint64_t *hashes_out);
 };
 
 /* Copies field by field, so that the caller's loads can be forwarded from these stores. */

@@ -15,6 +15,8 @@ static inline size_t cell_entry(const struct ring_cell *cell, int16_t key) {
 
 #define KERNEL kernel_plain
 #define KERNEL_NAME "plain"
+#define VECTOR_BYTES 16
+#define HASH_KEYS key_hashes
 #include "ring/kernel_body.h"
 
 /* Fastest first. The last one runs everywhere. */

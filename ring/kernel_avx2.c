@@ -23,6 +23,8 @@ static inline size_t cell_entry(const struct ring_cell *cell, int16_t key) {
 
 #define KERNEL kernel_avx2
 #define KERNEL_NAME "avx2"
+#define VECTOR_BYTES 32
+#define HASH_KEYS key_hashes_avx2
 #include "ring/kernel_body.h"
 #ifdef __clang__
 #pragma clang attribute pop

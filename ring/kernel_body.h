@@ -2,14 +2,16 @@
  * set.
  *
  * kernel_avx2.c, kernel_sse2.c, kernel_neon.c and kernel.c include this file after defining KERNEL,
- * KERNEL_NAME and cell_entry(), which returns twice the number of thresholds below the key.
+ * KERNEL_NAME, VECTOR_BYTES, HASH_KEYS (key_hashes.h) and cell_entry(), which returns twice the
+ * number of thresholds below the key.
  *
  * These functions are wait-free, and any thread may call them. The only branch is for equal tokens
- * and the gaps of overfull cells, which affect at most one lookup in fifty and lead to a search of
+ * and the gaps of overfull cells, which affect at most one lookup in 160 and lead to a search of
  * one cell's points. */
 #ifndef RING_KERNEL_BODY_H
 #define RING_KERNEL_BODY_H
 
+#include "ring/key_hashes.h"
 #include "ring/ring_internal.h"
 #include <string.h>
 
@@ -25,7 +27,7 @@ extern const struct ring_kernel kernel_neon;
 enum { PREFETCH_AHEAD = 12 };
 
 static inline const struct ring_cell *cell_of(const struct henge_ring *ring, uint64_t hash) {
-    return &ring->cells[hash >> ring->shift];
+    return &ring->cells[ring_cell_index(ring, hash)];
 }
 
 /* Reads an array at a byte offset, which is what the vector compares produce. Converting it to an
@@ -55,7 +57,7 @@ static inline uint32_t owner(const struct henge_ring *ring, uint64_t hash) {
 
 __attribute__((always_inline)) static inline enum henge_status
 route(const struct henge_ring *ring, uint64_t hash, uint32_t count, struct henge_route *route_out) {
-    const struct ring_replica_line *line = &ring->replicas[hash >> ring->shift];
+    const struct ring_replica_line *line = &ring->replicas[ring_cell_index(ring, hash)];
     __builtin_prefetch(line);
     const struct ring_cell *cell = cell_of(ring, hash);
     const int16_t key = ring_key(ring, hash);
@@ -97,12 +99,12 @@ static inline bool find_owner(const struct henge_ring *ring, uint64_t hash, uint
 
 static inline uint32_t second_owner(const struct henge_ring *ring, uint64_t hash) {
     const size_t entry = cell_entry(cell_of(ring, hash), ring_key(ring, hash));
-    return at_entry(ring->replicas[hash >> ring->shift].seconds, entry);
+    return at_entry(ring->replicas[ring_cell_index(ring, hash)].seconds, entry);
 }
 
 static inline bool find_owners(const struct henge_ring *ring, uint64_t hash,
                                struct three_owners *owners_out) {
-    const struct ring_replica_line *line = &ring->replicas[hash >> ring->shift];
+    const struct ring_replica_line *line = &ring->replicas[ring_cell_index(ring, hash)];
     const struct ring_cell *cell = cell_of(ring, hash);
     const int16_t key = ring_key(ring, hash);
     const size_t entry = cell_entry(cell, key);
@@ -114,14 +116,15 @@ static inline bool find_owners(const struct henge_ring *ring, uint64_t hash,
 
 __attribute__((always_inline)) static inline void prefetch_owner(const struct henge_ring *ring,
                                                                  uint64_t hash) {
-    __builtin_prefetch(&ring->cells[hash >> ring->shift]);
+    __builtin_prefetch(&ring->cells[ring_cell_index(ring, hash)]);
 }
 
 __attribute__((always_inline)) static inline void prefetch_replicas(const struct henge_ring *ring,
                                                                     uint64_t hash) {
-    __builtin_prefetch(&ring->replicas[hash >> ring->shift]);
+    __builtin_prefetch(&ring->replicas[ring_cell_index(ring, hash)]);
 }
 
+#include "ring/kernel_batch.h"
 #include "ring/kernel_locate.h"
 #include "ring/kernel_locate_all.h"
 #include "ring/kernel_nearby.h"
@@ -138,6 +141,8 @@ const struct ring_kernel KERNEL = {.name = KERNEL_NAME,
                                    .first = {locate_first, locate_first_group},
                                    .nearby = {locate_nearby, locate_nearby_group},
                                    .nearby_by_table = {locate_by_table, locate_group_by_table},
-                                   .all = {locate_all, locate_all_group}};
+                                   .all = {locate_all, locate_all_group},
+                                   .retry_first = retry_first,
+                                   .hash_keys = HASH_KEYS};
 
 #endif

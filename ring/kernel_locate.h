@@ -126,34 +126,31 @@ static enum henge_status locate_nearby(const struct endpoint_lookup *lookup, uin
     return retry_nearby(lookup, hash, TABLE_OWNERS, endpoint_out);
 }
 
-/* --- Batches --- */
+/* --- Nearby lookups in batches. kernel_batch.h has the others. --- */
 
 enum { GROUP_AHEAD = 12 }; /* the prefetch distance, in lookups */
+_Static_assert(GROUP_HASHES <= 32, "a word has one bit for each hash");
 
-__attribute__((always_inline)) static inline void
-prefetch_first_stage(const struct henge_ring *ring, uint64_t hash, bool is_nearby) {
+__attribute__((always_inline)) static inline void prefetch_owners(const struct henge_ring *ring,
+                                                                  uint64_t hash) {
     prefetch_owner(ring, hash);
-    if (is_nearby) {
-        prefetch_replicas(ring, hash);
-    }
+    prefetch_replicas(ring, hash);
 }
 
-/* The lookups that need more than the first stage come last, when their cache lines have
- * arrived. */
-__attribute__((always_inline)) static inline void
-locate_group(const struct endpoint_lookup *restrict lookup, const uint64_t *hashes, size_t count,
-             size_t replicas, struct henge_endpoint *restrict endpoints_out, bool is_nearby) {
+/* The lookups that need more than the first stage come last. */
+static inline void locate_nearest_of_three(const struct endpoint_lookup *restrict lookup,
+                                           const uint64_t *hashes, size_t count,
+                                           struct henge_endpoint *restrict endpoints_out) {
     uint32_t slots[GROUP_HASHES];
-    uint32_t retries = 0; /* one bit per hash */
-    _Static_assert(GROUP_HASHES <= 32, "the bits suffice");
+    uint32_t retries = 0;
     for (size_t i = 0; i < count && i < GROUP_AHEAD; i++) {
-        prefetch_first_stage(lookup->ring, hashes[i], is_nearby);
+        prefetch_owners(lookup->ring, hashes[i]);
     }
     for (size_t i = 0; i < count; i++) {
         if (i + GROUP_AHEAD < count) {
-            prefetch_first_stage(lookup->ring, hashes[i + GROUP_AHEAD], is_nearby);
+            prefetch_owners(lookup->ring, hashes[i + GROUP_AHEAD]);
         }
-        slots[i] = is_nearby ? nearest_owner(lookup, hashes[i]) : owner(lookup->ring, hashes[i]);
+        slots[i] = nearest_owner(lookup, hashes[i]);
     }
     /* A copy stays in registers despite the atomic loads. */
     const struct endpoint_lookup copy = {.entries = lookup->entries,
@@ -163,34 +160,25 @@ locate_group(const struct endpoint_lookup *restrict lookup, const uint64_t *hash
         if (__builtin_expect(is_usable(&copy, slot), 1)) {
             (void)endpoint_put(&copy.entries[slot], slot, &endpoints_out[i]);
         } else {
-            prefetch_replicas(lookup->ring, hashes[i]);
             retries |= 1u << i;
         }
     }
     for (; retries != 0; retries &= retries - 1) {
         const int i = __builtin_ctz(retries);
         struct henge_endpoint *endpoint = &endpoints_out[i];
-        endpoint_clear_if_failed(is_nearby ? retry_nearby(lookup, hashes[i], replicas, endpoint)
-                                           : retry_first(lookup, hashes[i], replicas, endpoint),
-                                 endpoint);
+        endpoint_clear_if_failed(retry_nearby(lookup, hashes[i], TABLE_OWNERS, endpoint), endpoint);
     }
-}
-
-static void locate_first_group(const struct endpoint_lookup *lookup, const uint64_t *hashes,
-                               size_t count, size_t replicas,
-                               struct henge_endpoint *endpoints_out) {
-    locate_group(lookup, hashes, count, replicas, endpoints_out, false);
 }
 
 static void locate_nearby_group(const struct endpoint_lookup *lookup, const uint64_t *hashes,
                                 size_t count, size_t replicas,
                                 struct henge_endpoint *endpoints_out) {
     if (replicas == TABLE_OWNERS) {
-        locate_group(lookup, hashes, count, TABLE_OWNERS, endpoints_out, true);
+        locate_nearest_of_three(lookup, hashes, count, endpoints_out);
         return;
     }
     for (size_t i = 0; i < count; i++) {
-        prefetch_first_stage(lookup->ring, hashes[i], true);
+        prefetch_owners(lookup->ring, hashes[i]);
     }
     for (size_t i = 0; i < count; i++) {
         struct henge_endpoint *endpoint = &endpoints_out[i];

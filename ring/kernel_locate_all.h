@@ -9,10 +9,18 @@
 
 #include "ring/kernel_locate.h"
 
+typedef void endpoint_writer(const struct endpoint_entry *entry, uint32_t slot,
+                             struct henge_endpoint *endpoint_out);
+
+static inline void put_fields(const struct endpoint_entry *entry, uint32_t slot,
+                              struct henge_endpoint *endpoint_out) {
+    (void)endpoint_put(entry, slot, endpoint_out);
+}
+
 /* Returns false if the general case is needed. No single state is tested, because it is
  * unpredictable which owner is down. */
 __attribute__((always_inline)) static inline bool
-put_owners(const struct endpoint_lookup *lookup, struct three_owners found,
+put_owners(const struct endpoint_lookup *lookup, struct three_owners found, endpoint_writer *put,
            struct henge_owners *restrict owners_out) {
     const struct endpoint_entry *entries = lookup->entries;
     const _Atomic uint8_t *up_by_slot = lookup->up_by_slot;
@@ -27,8 +35,9 @@ put_owners(const struct endpoint_lookup *lookup, struct three_owners found,
             return false;
         }
         const unsigned state = ring_slot_state(up_by_slot, slot) & RING_SLOT_FLAGS_MASK;
-        (void)endpoint_put(&entries[slot], slot, &owners_out->owners[rank].endpoint);
-        owners_out->owners[rank].flags = state | lookup->repeat_flags[rank];
+        put(&entries[slot], slot, &owners_out->owners[rank].endpoint);
+        /* Volatile, or else gcc joins the slot and the flags in a vector, which takes longer. */
+        *(volatile uint32_t *)&owners_out->owners[rank].flags = state | lookup->repeat_flags[rank];
         states |= state;
     }
     return (states & SLOT_SERVING) != 0;
@@ -39,30 +48,10 @@ static enum henge_status locate_all(const struct endpoint_lookup *lookup, uint64
     struct three_owners found;
     prefetch_replicas(lookup->ring, hash);
     const bool is_found = find_owners(lookup->ring, hash, &found);
-    if (__builtin_expect(is_found && put_owners(lookup, found, owners_out), 1)) {
+    if (__builtin_expect(is_found && put_owners(lookup, found, put_fields, owners_out), 1)) {
         return HENGE_OK;
     }
     return lookup->search_all(lookup, hash, TABLE_OWNERS, owners_out);
-}
-
-/* Short loops let the processor overlap more lookups than a single long one would. The search
- * cannot fail, because the ring is not empty. */
-static void locate_all_group(const struct endpoint_lookup *lookup, const uint64_t *hashes,
-                             size_t count, struct henge_owners *owners_out) {
-    const struct henge_ring *ring = lookup->ring;
-    struct three_owners found[GROUP_HASHES];
-    bool is_found[GROUP_HASHES];
-    for (size_t i = 0; i < count; i++) {
-        prefetch_first_stage(ring, hashes[i], true);
-    }
-    for (size_t i = 0; i < count; i++) {
-        is_found[i] = find_owners(ring, hashes[i], &found[i]);
-    }
-    for (size_t i = 0; i < count; i++) {
-        if (__builtin_expect(!is_found[i] || !put_owners(lookup, found[i], &owners_out[i]), 0)) {
-            (void)lookup->search_all(lookup, hashes[i], TABLE_OWNERS, &owners_out[i]);
-        }
-    }
 }
 
 #endif

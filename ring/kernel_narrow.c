@@ -4,7 +4,7 @@
  * It needs no vector registers, so it is portable C. The two candidate owners are adjacent in
  * memory. The ring's last part is followed by other ring data, which is loaded but never used,
  * because a point in the last part triggers a search. */
-#include "ring/ring_internal.h"
+#include "ring/narrow.h"
 
 static inline uint32_t owner(const struct henge_ring *ring, uint64_t hash) {
     uint32_t slot;
@@ -68,30 +68,24 @@ static inline bool find_owner(const struct henge_ring *ring, uint64_t hash, uint
 }
 
 static inline uint32_t second_owner(const struct henge_ring *ring, uint64_t hash) {
-    const size_t index = ring_part_index(ring, hash);
-    const uint8_t key = (uint8_t)(hash >> ring->header.shift);
-    return ring->part_replicas[index + (ring->parts[index].threshold < key)].second;
+    size_t part;
+    (void)narrow_find_part(ring, hash, &part);
+    return ring->part_replicas[part].second;
 }
 
 static inline bool find_owners(const struct henge_ring *ring, uint64_t hash,
                                struct three_owners *owners_out) {
-    const size_t index = ring_part_index(ring, hash);
-    const uint8_t key = (uint8_t)(hash >> ring->header.shift);
-    const uint8_t threshold = ring->parts[index].threshold;
-    const size_t part = index + (threshold < key);
-    *owners_out = (struct three_owners){ring->parts[part].owner, ring->part_replicas[part].second,
-                                        ring->part_replicas[part].third};
-    return threshold != key && threshold != PART_SEARCH_POINTS;
+    return narrow_find_owners(ring, hash, owners_out);
 }
 
 __attribute__((always_inline)) static inline void prefetch_owner(const struct henge_ring *ring,
                                                                  uint64_t hash) {
-    __builtin_prefetch(&ring->cells[hash >> ring->shift]);
+    __builtin_prefetch(&ring->cells[ring_cell_index(ring, hash)]);
 }
 
 __attribute__((always_inline)) static inline void prefetch_replicas(const struct henge_ring *ring,
                                                                     uint64_t hash) {
-    __builtin_prefetch(&ring->replicas[hash >> ring->shift]);
+    __builtin_prefetch(&ring->replicas[ring_cell_index(ring, hash)]);
 }
 
 #include "ring/kernel_locate.h"
@@ -106,6 +100,7 @@ const struct ring_kernel kernel_narrow = {.name = "narrow",
                                           .find_owners = find_owners,
                                           .primary = primary,
                                           .admit = admit,
-                                          .first = {locate_first, locate_first_group},
+                                          .first = {.one = locate_first},
+                                          .retry_first = retry_first,
                                           .nearby = {locate_nearby, locate_nearby_group},
-                                          .all = {locate_all, locate_all_group}};
+                                          .all = {.one = locate_all}};

@@ -7,7 +7,7 @@
 #ifndef RING_KERNEL_NEARBY_H
 #define RING_KERNEL_NEARBY_H
 
-#include "ring/kernel_locate.h"
+#include "ring/kernel_batch.h"
 #include "ring/nearby_table.h"
 
 /* Acquire: pairs with the release in view_nearby_update. */
@@ -27,7 +27,7 @@ static inline void request_nearby_table(const struct endpoint_lookup *lookup, si
 /* Returns false if the table does not decide. */
 static inline bool find_preferred(const struct nearby_table *table, uint64_t hash,
                                   uint32_t *slot_out) {
-    const struct nearby_position position = nearby_position(table, hash);
+    const struct cell_position position = nearby_position(table, hash);
     const struct ring_cell *cell = &table->cells[position.cell];
     const size_t entry = cell_entry(cell, position.key);
     *slot_out = at_entry(cell->owners, entry);
@@ -53,7 +53,7 @@ static enum henge_status locate_by_table(const struct endpoint_lookup *lookup, u
     return locate_without_table(lookup, hash, replicas, endpoint_out);
 }
 
-/* As in locate_group, the lookups that need the ring come last, when its lines have arrived. */
+/* The lookups that need the ring come last, when its lines have arrived. */
 static void locate_group_by_table(const struct endpoint_lookup *lookup, const uint64_t *hashes,
                                   size_t count, size_t replicas,
                                   struct henge_endpoint *restrict endpoints_out) {
@@ -63,28 +63,10 @@ static void locate_group_by_table(const struct endpoint_lookup *lookup, const ui
         lookup->ring->kernel->nearby.group(lookup, hashes, count, replicas, endpoints_out);
         return;
     }
-    uint16_t slots[GROUP_HASHES];
-    for (size_t i = 0; i < count; i++) {
-        __builtin_prefetch(&table->cells[nearby_position(table, hashes[i]).cell]);
-    }
-    for (size_t i = 0; i < count; i++) {
-        uint32_t slot = 0;
-        slots[i] = (uint16_t)(find_preferred(table, hashes[i], &slot) ? slot : SLOT_SEARCH_POINTS);
-    }
-    const struct endpoint_entry *entries = lookup->entries;
-    const _Atomic uint8_t *up_by_slot = lookup->up_by_slot;
-    uint32_t retries = 0; /* one bit per hash */
-    for (size_t i = 0; i < count; i++) {
-        const uint32_t slot = slots[i];
-        if (__builtin_expect(slot != SLOT_SEARCH_POINTS &&
-                                 ring_slot_state(up_by_slot, slot) == SLOT_SERVING,
-                             1)) {
-            (void)endpoint_put(&entries[slot], slot, &endpoints_out[i]);
-        } else {
-            prefetch_first_stage(lookup->ring, hashes[i], true);
-            retries |= 1u << i;
-        }
-    }
+    uint32_t slots[GROUP_HASHES];
+    firsts_in_cells(table->cells, table->cells_count, hashes, count, slots);
+    uint32_t retries = put_endpoints(lookup, slots, count, endpoints_out);
+    prefetch_retries(lookup->ring, hashes, retries);
     for (; retries != 0; retries &= retries - 1) {
         const int i = __builtin_ctz(retries);
         struct henge_endpoint *endpoint = &endpoints_out[i];

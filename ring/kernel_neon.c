@@ -16,5 +16,7 @@ static inline size_t cell_entry(const struct ring_cell *cell, int16_t key) {
 
 #define KERNEL kernel_neon
 #define KERNEL_NAME "neon"
+#define VECTOR_BYTES 16
+#define HASH_KEYS key_hashes
 #include "ring/kernel_body.h"
 #endif

@@ -51,10 +51,7 @@ static inline uint32_t second_owner(const struct henge_ring *ring, uint64_t hash
 
 static inline bool find_owners(const struct henge_ring *ring, uint64_t hash,
                                struct three_owners *owners_out) {
-    const size_t partition = hash >> ring->partition_shift;
-    *owners_out = (struct three_owners){owner_at(ring, partition, 0), owner_at(ring, partition, 1),
-                                        owner_at(ring, partition, 2)};
-    return true;
+    return partitioned_find_owners(ring, hash, owners_out);
 }
 
 __attribute__((always_inline)) static inline void prefetch_owner(const struct henge_ring *ring,
@@ -81,6 +78,7 @@ const struct ring_kernel kernel_partitioned = {.name = "partitioned",
                                                .owner_many = owner_many,
                                                .primary = primary,
                                                .admit = admit,
-                                               .first = {locate_first, locate_first_group},
+                                               .first = {.one = locate_first},
+                                               .retry_first = retry_first,
                                                .nearby = {locate_nearby, locate_nearby_group},
-                                               .all = {locate_all, locate_all_group}};
+                                               .all = {.one = locate_all}};

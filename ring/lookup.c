@@ -4,6 +4,7 @@
  * the cell is not conclusive, the kernel falls back to the exact search in this file. */
 #include "ring/ring_internal.h"
 #include "base/hash_inline.h"
+#include "ring/point_search.h"
 #include <string.h>
 
 __attribute__((flatten)) uint64_t henge_ring_hash(const void *key, size_t key_bytes) {
@@ -33,18 +34,10 @@ enum henge_status henge_fence(const struct henge_ring *ring, uint64_t fingerprin
     return fingerprint == ring->fingerprint ? HENGE_OK : HENGE_STALE;
 }
 
-/* A binary search among the points of one cell. It is branchless, because the comparisons are
- * unpredictable. */
 size_t ring_point_index(const struct henge_ring *ring, uint64_t hash) {
-    const uint64_t target = hash & POINT_TOKEN_MASK; /* a point with this token is not below it */
-    size_t low = ring->starts[hash >> ring->shift];
-    size_t left = ring->starts[(hash >> ring->shift) + 1] - low;
-    while (left > 0) {
-        const size_t half = (left + 1) / 2;
-        low += ring->points[low + half - 1] < target ? half : 0;
-        left -= half;
-    }
-    return low < ring->points_count ? low : 0;
+    const uint32_t *starts = &ring->starts[ring_cell_index(ring, hash)];
+    const size_t index = point_search(ring->points, starts[0], starts[1], hash);
+    return index < ring->points_count ? index : 0;
 }
 
 uint32_t ring_exact_owner(const struct henge_ring *ring, uint64_t hash) {

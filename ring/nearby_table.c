@@ -55,8 +55,7 @@ static size_t merge_points(const struct endpoint_lookup *lookup, uint64_t *point
 static void cell_fill(struct nearby_table *table, size_t number, const uint64_t *points,
                       size_t count, uint32_t following) {
     struct ring_cell *cell = &table->cells[number];
-    const uint64_t cell_end = UINT64_MAX / table->cells_count * (number + 1);
-    const struct gap gap = gap_find(points, count, cell_end);
+    const struct gap gap = gap_find(points, count, number, table->cells_count);
     for (size_t entry = 0; entry < CELL_ENTRIES; entry++) {
         const size_t i = entry < gap.first ? entry : entry + (gap.end - gap.first);
         cell->thresholds[entry] =

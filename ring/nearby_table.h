@@ -21,18 +21,9 @@ struct nearby_table {
     struct ring_cell *cells; /* in the same block */
 };
 
-struct nearby_position {
-    size_t cell;
-    int16_t key; /* biased like ring_key */
-};
-
-/* Scales the upper half of a hash or point to the number of cells, which keeps their order. The
- * integer part is the cell, and the first 16 bits of the fraction are the key. */
-static inline struct nearby_position nearby_position(const struct nearby_table *table,
-                                                     uint64_t word) {
-    const uint64_t scaled = (word >> 32) * table->cells_count;
-    return (struct nearby_position){.cell = scaled >> 32,
-                                    .key = (int16_t)(uint16_t)((scaled >> 16) ^ 0x8000)};
+static inline struct cell_position nearby_position(const struct nearby_table *table,
+                                                   uint64_t word) {
+    return cell_position(table->cells_count, word);
 }
 
 /* The lookup must have entries, has_three_owners, and a ring of tokens. Takes time in proportion to

@@ -116,10 +116,6 @@ void points_find(const struct henge_ring *ring, const uint8_t *change_of_slot,
     }
 }
 
-static size_t cell_of(const struct henge_ring *ring, uint64_t point) {
-    return (size_t)(point >> ring->shift);
-}
-
 /* Adds `by` to the starts of these cells. It is taken modulo 2^32, so it may be negative. */
 static void shift_starts(struct henge_ring *ring, size_t cell, size_t end, uint32_t by) {
     for (; cell < end; cell++) {
@@ -135,9 +131,9 @@ void points_remove(struct henge_ring *ring, const uint32_t *indexes, size_t coun
         const bool is_last = i + 1 == count;
         const size_t from = (size_t)indexes[i] + 1;
         const size_t end = is_last ? ring->points_count : indexes[i + 1];
-        const size_t cell = cell_of(ring, ring->points[indexes[i]]);
+        const size_t cell = ring_cell_index(ring, ring->points[indexes[i]]);
         const size_t cell_end =
-            is_last ? ring_cells_count(ring) : cell_of(ring, ring->points[indexes[i + 1]]);
+            is_last ? ring->cells_count : ring_cell_index(ring, ring->points[indexes[i + 1]]);
         cell_mark(marks, cell);
         shift_starts(ring, cell + 1, cell_end + 1, (uint32_t) - (i + 1));
         memmove(ring->points + to, ring->points + from, (end - from) * sizeof(uint64_t));
@@ -151,7 +147,7 @@ static bool find_indexes(const struct henge_ring *ring, const uint64_t *points, 
                          uint32_t *indexes) {
     uint32_t at = 0;
     for (size_t i = 0; i < count; i++) {
-        const size_t cell = cell_of(ring, points[i]);
+        const size_t cell = ring_cell_index(ring, points[i]);
         at = at < ring->starts[cell] ? ring->starts[cell] : at;
         for (; at < ring->starts[cell + 1]; at++) {
             if (is_conflict(ring, points[i], ring->points[at])) {
@@ -174,9 +170,9 @@ bool points_insert(struct henge_ring *ring, const uint64_t *points, size_t count
         return false;
     }
     size_t end = ring->points_count;
-    size_t cell_end = ring_cells_count(ring);
+    size_t cell_end = ring->cells_count;
     for (size_t i = count; i-- > 0;) {
-        const size_t cell = cell_of(ring, points[i]);
+        const size_t cell = ring_cell_index(ring, points[i]);
         uint64_t *from = ring->points + indexes[i];
         memmove(from + i + 1, from, (end - indexes[i]) * sizeof(uint64_t));
         from[i] = points[i];

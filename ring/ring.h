@@ -85,17 +85,13 @@ enum slot_state {
     SLOT_ONLY_SUSPECTED = 1 << 2
 };
 
-/* A byte interleaves the states of two slots, so a state changes in one store. */
-#define RING_SLOT_STATES_BYTES(slots) (((slots) + 1) / 2)
 #define RING_SLOT_ALIVE_MASK ((unsigned)SLOT_SERVING | SLOT_NOT_SERVING)
 #define RING_SLOT_FLAGS_MASK (RING_SLOT_ALIVE_MASK | SLOT_UNREACHABLE)
-#define RING_SLOT_STATE_MASK (RING_SLOT_FLAGS_MASK | SLOT_ONLY_SUSPECTED)
-_Static_assert(RING_SLOT_STATE_MASK == 0x55, "every other bit");
 
-/* Any thread. Relaxed, because the state is only a hint and guards no other data. */
+/* Each slot has a byte, so that a lookup tests it with one comparison. Any thread. Relaxed, because
+ * the state is only a hint and guards no other data. */
 static inline enum slot_state ring_slot_state(const _Atomic uint8_t *up_by_slot, uint32_t slot) {
-    const unsigned bits = atomic_load_explicit(&up_by_slot[slot / 2], memory_order_relaxed);
-    return (enum slot_state)(bits >> slot % 2 & RING_SLOT_STATE_MASK);
+    return (enum slot_state)atomic_load_explicit(&up_by_slot[slot], memory_order_relaxed);
 }
 
 static inline bool ring_slot_is_up(const _Atomic uint8_t *up_by_slot, uint32_t slot) {
@@ -106,13 +102,9 @@ static inline bool ring_slot_is_serving(const _Atomic uint8_t *up_by_slot, uint3
     return (ring_slot_state(up_by_slot, slot) & SLOT_SERVING) != 0;
 }
 
-/* Only one thread may set states, because the read-modify-write is not atomic. */
 static inline void ring_slot_set_state(_Atomic uint8_t *up_by_slot, uint32_t slot,
                                        enum slot_state state) {
-    const unsigned bits = atomic_load_explicit(&up_by_slot[slot / 2], memory_order_relaxed);
-    const unsigned others = bits & ~(RING_SLOT_STATE_MASK << slot % 2);
-    atomic_store_explicit(&up_by_slot[slot / 2], (uint8_t)(others | (unsigned)state << slot % 2),
-                          memory_order_relaxed);
+    atomic_store_explicit(&up_by_slot[slot], (uint8_t)state, memory_order_relaxed);
 }
 
 /* True if members in this state belong to the given ring. */

@@ -1,20 +1,20 @@
 /* ring/ring_internal.h - the memory layout of a ring, and declarations private to this directory.
  *
- * A lookup reads a single cache line, called a *cell*. The upper bits of the hash select the cell,
- * and the next 16 bits, the *key*, select the owner within it.
+ * A lookup reads a single cache line, called a *cell*. The hash is scaled to the number of cells.
+ * The integer part selects the cell, and the next 16 bits, the *key*, select the owner within it.
  *
- *     hash     |<- cell ->|<- 16 bits: key ->|<------------ the rest ------------>|
+ *     scaled   |<- cell ->|<- 16 bits: key ->|<------------ the rest ------------>|
  *     point    |<------- 48 bits: token ------------------->|<- 16 bits: slot --->|
  *
  *     cell             15 thresholds (padded to 16)  |  16 owners       one cache line
  *     replica line     16 second owners              |  16 third ones   one cache line
  *
- * Each point in the cell contributes a *threshold*: the 16 bits of its token that follow the cell's
- * bits. The owner is that of the first threshold at or above the key, and the entry after the last
+ * Each point in the cell contributes a *threshold*: the key of its scaled token. The
+ * owner is that of the first threshold at or above the key, and the entry after the last
  * threshold has the owner of the next cell's first point. The points themselves are searched in two
  * cases: if the key equals a threshold, so that the remaining bits decide, or if the cell has more
  * than 15 points and the key falls in the *gap* that holds the excess. The gap is chosen where the
- * points are closest together, so at most one key in fifty falls in it. The replica line has the
+ * points are closest together, so at most one key in 160 falls in it. The replica line has the
  * second and third owners of each of the 16 entries, so three replicas cost one more cache line and
  * no walk.
  *
@@ -54,12 +54,13 @@ enum {
     POINT_SLOT_BITS = 16,
     SLOTS_MAX = 0xfffe,             /* slots are 0..0xfffd; the two higher values are sentinels */
     SLOT_SEARCH_POINTS = SLOTS_MAX, /* in place of an owner: the cell is overfull, so search */
-    CELL_BITS_MIN = 1,              /* a shift by 64 would be undefined */
+    CELLS_MIN = 2,
     CELL_ENTRIES = 16,
     CELL_THRESHOLDS = CELL_ENTRIES - 1,
-    CELL_POINTS_MEAN = 13, /* at most; 2% of the keys then fall in the gap of an overfull cell */
-    /* A small ring has half as many points per cell. That keeps searches rare in a narrow ring, and
-     * the cells still fit in the L2 cache. */
+    CELL_POINTS_MEAN = 11, /* at most; 0.6% of the keys then fall in the gap of an overfull cell */
+    /* A small ring has fewer points per cell. That keeps searches rare in a narrow ring, and the
+     * cells still fit in the L2 cache. */
+    SMALL_POINTS_MEAN = 6,
     SMALL_POINTS_MAX = 16384,
     COMPACT_POINTS_MEAN = 1024, /* the maximum in a compact ring, where most lookups search */
     TABLE_OWNERS = 3,           /* the owners stored in a cell and its replica line */
@@ -137,10 +138,15 @@ struct ring_kernel {
                                uint64_t epoch);
     /* See kernel_locate.h. The ring is not empty, and `nearby` requires has_three_owners. */
     struct locator first, nearby;
+    enum henge_status (*retry_first)(const struct endpoint_lookup *lookup, uint64_t hash,
+                                     size_t replicas, struct henge_endpoint *endpoint_out);
     /* See kernel_nearby.h. Unset in the kernels of narrow and partitioned rings. */
     struct locator nearby_by_table;
     /* See kernel_locate_all.h. It requires has_three_owners. */
     struct owners_locator all;
+    /* See key_hashes.h. The kernels of narrow and partitioned rings lack this, `first.group` and
+     * `all.group`, because those of the instruction sets serve any ring (kernel_batch.h). */
+    void (*hash_keys)(const struct henge_key *keys, size_t count, uint64_t *hashes_out);
 };
 
 struct henge_ring {
@@ -157,7 +163,7 @@ struct henge_ring {
     uint16_t *partition_owners; /* by rank, then by partition; NULL unless it has partitions */
     uint32_t partition_shift;   /* hash >> partition_shift is the partition */
     uint32_t partitions;
-    uint32_t shift; /* hash >> shift is the cell index */
+    uint32_t cells_count;
     uint32_t points_count;
     uint64_t *points;       /* clockwise: token << 16 | slot */
     uint32_t *starts;       /* the index of each cell's first point, plus an end marker */
@@ -201,9 +207,9 @@ struct henge_ring *ring_allocate(struct memory *memory, size_t slots_count, size
 struct henge_ring *ring_allocate_extended(struct memory *memory, size_t slots_count,
                                           size_t points_count, size_t name_bytes, bool is_compact,
                                           size_t extra_bytes);
-/* The number of hash bits that select a cell. It depends only on the number of points and the kind
- * of ring, so that equal rings are byte-identical whether they were built or updated. */
-unsigned cell_bits_for(size_t points_count, bool is_compact);
+/* It depends only on the number of points and the kind of ring, so that equal rings are
+ * byte-identical whether they were built or updated. */
+size_t cells_count_for(size_t points_count, bool is_compact);
 /* True if a ring with slots below `slots_count` is narrow. An empty ring is not, because its
  * lookups must return HENGE_NO_SLOT. */
 static inline bool is_narrow_for(size_t slots_count, size_t points_count) {
@@ -299,7 +305,7 @@ struct gap {
 };
 /* Returns the run of a cell's excess points that covers the smallest arc, because keys in it need a
  * search. The first point always has a threshold. The run is empty if all points fit. */
-struct gap gap_find(const uint64_t *points, size_t count, uint64_t cell_end);
+struct gap gap_find(const uint64_t *points, size_t count, size_t cell, size_t cells_count);
 /* Indexes the points by cell. cells_fill includes it. */
 void starts_fill(struct henge_ring *ring);
 /* Fills all cells and replica lines of a ring whose points and owners are complete. */
@@ -408,13 +414,25 @@ static inline bool ring_needs_even_walk(const struct henge_ring *ring, uint32_t 
     return count > TABLE_OWNERS && count > ring->zones_count + 1 && ring->has_even_zones;
 }
 
-static inline size_t ring_cells_count(const struct henge_ring *ring) {
-    return (size_t)1 << (64 - ring->shift);
+struct cell_position {
+    size_t cell;
+    int16_t key; /* biased by -2^15, like the thresholds */
+};
+
+/* Scales the upper half of a hash or point to the number of cells, which keeps their order. The
+ * integer part is the cell, and the first 16 bits of the fraction are the key. */
+static inline struct cell_position cell_position(uint64_t cells_count, uint64_t word) {
+    const uint64_t scaled = (word >> 32) * cells_count;
+    return (struct cell_position){.cell = scaled >> 32,
+                                  .key = (int16_t)(uint16_t)((scaled >> 16) ^ 0x8000)};
 }
 
-/* The 16 bits that follow those of the cell, biased by -2^15 like the thresholds. */
+static inline size_t ring_cell_index(const struct henge_ring *ring, uint64_t word) {
+    return cell_position(ring->cells_count, word).cell;
+}
+
 static inline int16_t ring_key(const struct henge_ring *ring, uint64_t word) {
-    return (int16_t)(uint16_t)((word >> (ring->shift - 16)) ^ 0x8000);
+    return cell_position(ring->cells_count, word).key;
 }
 
 static inline bool ring_is_narrow(const struct henge_ring *ring) {

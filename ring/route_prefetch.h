@@ -9,8 +9,8 @@ __attribute__((always_inline)) static inline void
 ring_route_prefetch(const struct henge_ring *ring, const uint64_t *hashes, size_t count) {
     if (ring->partitions == 0) {
         for (size_t i = 0; i < count; i++) {
-            __builtin_prefetch(&ring->cells[hashes[i] >> ring->shift]);
-            __builtin_prefetch(&ring->replicas[hashes[i] >> ring->shift]);
+            __builtin_prefetch(&ring->cells[ring_cell_index(ring, hashes[i])]);
+            __builtin_prefetch(&ring->replicas[ring_cell_index(ring, hashes[i])]);
         }
         return;
     }

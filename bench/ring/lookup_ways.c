@@ -289,7 +289,7 @@ static uint64_t *table_create(size_t count, unsigned *shift_out) {
 }
 
 static bool tables_prepare(struct subject *subject) {
-    const size_t cells_words = ring_cells_count(subject->ring) * sizeof(struct ring_cell) / 8;
+    const size_t cells_words = subject->ring->cells_count * sizeof(struct ring_cell) / 8;
     subject->table = table_create(cells_words, &subject->table_shift);
     subject->points_table = table_create(subject->points_count, &subject->points_table_shift);
     return subject->table != NULL && subject->points_table != NULL;

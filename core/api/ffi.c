@@ -1,8 +1,10 @@
 /* core/api/ffi.c - see henge/ffi.h. */
 #include "henge/ffi.h"
+#include "base/min_max.h"
 #include "core/runtime/view_holders.h"
 #include "henge/routing.h"
 #include <errno.h>
+#include <limits.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -43,6 +45,99 @@ uint64_t henge_follower_locate_hash(const struct henge_follower *follower, uint6
 uint64_t henge_follower_locate_key(const struct henge_follower *follower, const void *key,
                                    unsigned key_bytes, unsigned replicas) {
     return henge_follower_locate_hash(follower, henge_ring_hash(key, key_bytes), replicas);
+}
+
+enum { BATCH_KEYS = 32 };
+
+/* These two return the number of IDs, or 0 if the lookup fails. */
+
+static unsigned put_first_ids(const struct henge_view *view, const struct henge_key *keys,
+                              unsigned count, unsigned replicas, uint64_t *ids_out) {
+    struct henge_endpoint found[BATCH_KEYS];
+    if (henge_view_locate_keys(view, keys, count, replicas, found, NULL) != HENGE_OK) {
+        return 0;
+    }
+    for (unsigned i = 0; i < count; i++) {
+        ids_out[i] = found[i].id;
+    }
+    return count;
+}
+
+static unsigned put_all_ids(const struct henge_view *view, const struct henge_key *keys,
+                            unsigned count, unsigned replicas, uint64_t *ids_out,
+                            uint8_t *counts_out) {
+    struct henge_owners found[BATCH_KEYS];
+    if (henge_view_locate_all_keys(view, keys, count, replicas, found, NULL) != HENGE_OK) {
+        return 0;
+    }
+    unsigned written = 0;
+    for (unsigned i = 0; i < count; i++) {
+        counts_out[i] = (uint8_t)(found[i].owners_count + found[i].pending_count);
+        for (unsigned rank = 0; rank < counts_out[i]; rank++) {
+            const struct henge_owner *owner = &found[i].owners[rank];
+            ids_out[written++] =
+                (owner->endpoint.id & ~(uint64_t)(HENGE_ID_UP | HENGE_ID_PENDING)) |
+                ((owner->flags & HENGE_OWNER_UP) != 0 ? HENGE_ID_UP : 0) |
+                (rank >= found[i].owners_count ? HENGE_ID_PENDING : 0);
+        }
+    }
+    return written;
+}
+
+static bool add_up_to(const unsigned *sizes, unsigned count, unsigned total) {
+    uint64_t sum = 0;
+    for (unsigned i = 0; i < count; i++) {
+        sum += sizes[i];
+    }
+    return sum == total;
+}
+
+static unsigned locate_keys(const struct henge_view *view, const char *keys, unsigned keys_bytes,
+                            const unsigned *sizes, unsigned count, unsigned replicas,
+                            uint64_t *ids_out, uint8_t *counts_out) {
+    if (count > UINT_MAX / (2 * HENGE_ROUTE_OWNERS_MAX) || !add_up_to(sizes, count, keys_bytes)) {
+        return 0;
+    }
+    unsigned written = 0;
+    for (unsigned at = 0; at < count; at += BATCH_KEYS) {
+        const unsigned size = min_of(count - at, (unsigned)BATCH_KEYS);
+        struct henge_key batch[BATCH_KEYS];
+        for (unsigned i = 0; i < size; i++) {
+            batch[i] = (struct henge_key){keys, sizes[at + i]};
+            keys += sizes[at + i];
+        }
+        const unsigned added =
+            counts_out == NULL
+                ? put_first_ids(view, batch, size, replicas, &ids_out[written])
+                : put_all_ids(view, batch, size, replicas, &ids_out[written], &counts_out[at]);
+        if (added == 0) {
+            return 0;
+        }
+        written += added;
+    }
+    return written;
+}
+
+unsigned henge_reader_locate_keys(struct henge_reader *reader, const void *keys,
+                                  unsigned keys_bytes, const unsigned *sizes, unsigned count,
+                                  unsigned replicas, uint64_t *ids_out, uint8_t *counts_out) {
+    const struct henge_view *view;
+    if (reader == NULL || !may_begin(reader)) {
+        return 0;
+    }
+    henge_reader_begin(reader, &view);
+    const unsigned written =
+        locate_keys(view, keys, keys_bytes, sizes, count, replicas, ids_out, counts_out);
+    henge_reader_end(reader);
+    return written;
+}
+
+unsigned henge_follower_locate_keys(const struct henge_follower *follower, const void *keys,
+                                    unsigned keys_bytes, const unsigned *sizes, unsigned count,
+                                    unsigned replicas, uint64_t *ids_out, uint8_t *counts_out) {
+    return follower != NULL ? locate_keys(henge_follower_view(follower), keys, keys_bytes, sizes,
+                                          count, replicas, ids_out, counts_out)
+                            : 0;
 }
 
 static _Atomic uint64_t dropped_lines;

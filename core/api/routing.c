@@ -4,6 +4,11 @@
 #include "core/node/views/view_locate.h"
 #include "ring/route_prefetch.h"
 
+/* Aligned, so that no vector of hashes straddles two cache lines. */
+struct group_hashes {
+    _Alignas(32) uint64_t all[GROUP_HASHES];
+};
+
 static size_t group_size(size_t remaining) {
     return remaining < GROUP_HASHES ? remaining : GROUP_HASHES;
 }
@@ -38,24 +43,48 @@ enum henge_status henge_view_locate(const struct henge_view *view, uint64_t hash
     return HENGE_INVALID;
 }
 
+/* `replicas` is valid. */
+static inline void locate_group(const struct endpoint_lookup *lookup, const uint64_t *hashes,
+                                size_t count, size_t replicas,
+                                struct henge_endpoint *endpoints_out) {
+    const size_t owners = without_flags(replicas);
+    const struct locator *locator = owners == replicas ? &lookup->first : &lookup->nearby;
+    if (locator->group != NULL && count > 1) {
+        locator->group(lookup, hashes, count, owners, endpoints_out);
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        struct henge_endpoint *endpoint = &endpoints_out[i];
+        endpoint_clear_if_failed(locator->one(lookup, hashes[i], owners, endpoint), endpoint);
+    }
+}
+
 enum henge_status henge_view_locate_many(const struct henge_view *view, const uint64_t *hashes,
                                          size_t count, size_t replicas,
                                          struct henge_endpoint *endpoints_out) {
-    const struct endpoint_lookup *lookup = &view->endpoints;
-    const size_t owners = without_flags(replicas);
-    if (!is_valid_replicas(owners)) {
+    if (!is_valid_replicas(without_flags(replicas))) {
         return HENGE_INVALID;
     }
-    const struct locator *locator = owners == replicas ? &lookup->first : &lookup->nearby;
-    if (locator->group == NULL) {
-        for (size_t i = 0; i < count; i++) {
-            struct henge_endpoint *endpoint = &endpoints_out[i];
-            endpoint_clear_if_failed(locator->one(lookup, hashes[i], owners, endpoint), endpoint);
-        }
-        return HENGE_OK;
-    }
     for (size_t at = 0; at < count; at += GROUP_HASHES) {
-        locator->group(lookup, &hashes[at], group_size(count - at), owners, &endpoints_out[at]);
+        locate_group(&view->endpoints, &hashes[at], group_size(count - at), replicas,
+                     &endpoints_out[at]);
+    }
+    return HENGE_OK;
+}
+
+enum henge_status henge_view_locate_keys(const struct henge_view *view,
+                                         const struct henge_key *keys, size_t count,
+                                         size_t replicas, struct henge_endpoint *endpoints_out,
+                                         uint64_t *hashes_out) {
+    if (!is_valid_replicas(without_flags(replicas))) {
+        return HENGE_INVALID;
+    }
+    struct group_hashes scratch;
+    for (size_t at = 0; at < count; at += GROUP_HASHES) {
+        const size_t size = group_size(count - at);
+        uint64_t *hashes = hashes_out != NULL ? &hashes_out[at] : scratch.all;
+        view->endpoints.hash_keys(&keys[at], size, hashes);
+        locate_group(&view->endpoints, hashes, size, replicas, &endpoints_out[at]);
     }
     return HENGE_OK;
 }
@@ -123,6 +152,27 @@ enum henge_status henge_view_locate_all_many(const struct henge_view *view, cons
     for (size_t at = 0; at < count && status == HENGE_OK; at += GROUP_HASHES) {
         status =
             locate_all_group(view, &hashes[at], group_size(count - at), replicas, &owners_out[at]);
+    }
+    return status;
+}
+
+enum henge_status henge_view_locate_all_keys(const struct henge_view *view,
+                                             const struct henge_key *keys, size_t count,
+                                             size_t replicas, struct henge_owners *owners_out,
+                                             uint64_t *hashes_out) {
+    if (!is_valid_replicas(replicas)) {
+        return HENGE_INVALID;
+    }
+    if (count > 0 && view->endpoints.ring->points_count == 0) {
+        return HENGE_EMPTY; /* before any hash is written */
+    }
+    struct group_hashes scratch;
+    enum henge_status status = HENGE_OK;
+    for (size_t at = 0; at < count && status == HENGE_OK; at += GROUP_HASHES) {
+        const size_t size = group_size(count - at);
+        uint64_t *hashes = hashes_out != NULL ? &hashes_out[at] : scratch.all;
+        view->endpoints.hash_keys(&keys[at], size, hashes);
+        status = locate_all_group(view, hashes, size, replicas, &owners_out[at]);
     }
     return status;
 }

@@ -35,6 +35,27 @@ HENGE_PUBLIC uint64_t henge_follower_locate_key(const struct henge_follower *fol
 HENGE_PUBLIC uint64_t henge_follower_locate_hash(const struct henge_follower *follower,
                                                  uint64_t hash, unsigned replicas);
 
+/* In a result for all owners, these take the place of the lowest bits of each ID. */
+enum { HENGE_ID_UP = 1 << 0, HENGE_ID_PENDING = 1 << 1 };
+
+/* Looks up a batch in one section. `keys` has the `count` keys one after another, and `sizes` has
+ * their sizes. Returns the number of IDs written, or 0 if the lookup fails as above or the sizes do
+ * not add up to `keys_bytes`.
+ *
+ * If `counts_out` is NULL, it writes one ID per key, as henge_view_locate_keys finds them.
+ * Otherwise it writes those of henge_view_locate_all_keys, up to 2 * replicas per key, and stores
+ * their number for each key. [wait-free] */
+HENGE_PUBLIC unsigned henge_reader_locate_keys(struct henge_reader *reader, const void *keys,
+                                               unsigned keys_bytes, const unsigned *sizes,
+                                               unsigned count, unsigned replicas, uint64_t *ids_out,
+                                               uint8_t *counts_out);
+/* The same in the follower's view. [wait-free] */
+HENGE_PUBLIC unsigned henge_follower_locate_keys(const struct henge_follower *follower,
+                                                 const void *keys, unsigned keys_bytes,
+                                                 const unsigned *sizes, unsigned count,
+                                                 unsigned replicas, uint64_t *ids_out,
+                                                 uint8_t *counts_out);
+
 /* A `write` callback for struct henge_log that never waits, unlike one that needs an interpreter's
  * lock or calls the application's logger. `context` is the descriptor of a connected datagram or
  * SOCK_SEQPACKET socket, cast to a pointer. Each message is one byte with the level, followed by

@@ -11,20 +11,16 @@
  *   A replicated store   Linearizable operations on your storage engine, with etcd or Kubernetes.
  *                        server.h, storage.h, replica.h; examples/replica.c
  *
- * Who owns a key. Hash the key with henge_ring_hash, obtain a view (reader.h), and choose the call
- * by what you need. If in doubt, use the first.
+ * Who owns a key. Obtain a view (reader.h), and use one lookup for reads and one for writes
+ * (routing.h). A single lookup takes the key's henge_ring_hash, and a batch takes the keys.
  *
- *   You need                                      Call                   For a batch
- *   The address of the first owner that is up     henge_view_locate      henge_view_locate_many
- *   The addresses of all owners, for a write      henge_view_locate_all  henge_view_locate_all_many
- *   Only the slots of those owners                henge_view_route       henge_view_route_many
- *   The one primary, under a managed topology     henge_view_primary
- *   The first owner in a given ring, up or down   henge_ring_owner_hash  henge_ring_owner_many
- *   All owners in a given ring                    henge_ring_owners
+ *                                           One key                A batch
+ *   A read: the first owner that is up      henge_view_locate      henge_view_locate_keys
+ *   A write: all owners, and pending ones   henge_view_locate_all  henge_view_locate_all_keys
  *
- * The calls below the second row return slots, which henge_view_endpoint turns into addresses. The
- * other lookups in reader.h, ring.h and inline.h are variants of these. A replicated store needs
- * none of them, because henge forwards each operation to the key's primary.
+ * The other lookups in routing.h, reader.h, ring.h and inline.h are variants of these. Under a
+ * managed topology, henge_view_primary finds the one primary of a key. A replicated store needs no
+ * lookup, because henge forwards each operation to that primary.
  *
  * Headers that are not listed at the end of this file, such as replica.h, admin.h and inline.h,
  * must be included separately.

@@ -322,33 +322,44 @@ class section {
     template <typename Keys>
     [[nodiscard]] henge_status locate_many(const Keys &keys, std::size_t replicas,
                                            henge_endpoint *endpoints_out) const noexcept {
-        return in_batches(henge_view_locate_many, keys, replicas, endpoints_out);
+        return in_batches(henge_view_locate_keys, keys, replicas, endpoints_out);
     }
     template <typename Keys>
     [[nodiscard]] henge_status locate_all_many(const Keys &keys, std::size_t replicas,
                                                henge_owners *owners_out) const noexcept {
-        return in_batches(henge_view_locate_all_many, keys, replicas, owners_out);
+        return in_batches(henge_view_locate_all_keys, keys, replicas, owners_out);
     }
     template <typename Keys>
     [[nodiscard]] henge_status route_many(const Keys &keys, std::size_t replicas,
                                           henge_route *routes_out) const noexcept {
-        return in_batches(henge_view_route_many, keys, replicas, routes_out);
+        return in_batches(route_keys, keys, replicas, routes_out);
     }
 
   private:
+    static constexpr std::size_t batch_keys = 32;
+
+    static henge_status route_keys(const henge_view *view, const henge_key *keys, std::size_t count,
+                                   std::size_t replicas, henge_route *routes_out,
+                                   std::nullptr_t) noexcept {
+        uint64_t hashes[batch_keys] = {};
+        for (std::size_t i = 0; i < count; i++) {
+            hashes[i] = henge_ring_hash(keys[i].bytes, keys[i].size);
+        }
+        return henge_view_route_many(view, hashes, count, replicas, routes_out);
+    }
+
     template <typename Lookup, typename Keys, typename Result>
     henge_status in_batches(Lookup look_up, const Keys &keys, std::size_t replicas,
                             Result *results_out) const noexcept {
-        constexpr std::size_t batch_keys = 32;
         henge_status status = HENGE_OK;
         for (std::size_t at = 0; at < std::size(keys) && status == HENGE_OK; at += batch_keys) {
             const std::size_t count = (std::min)(batch_keys, std::size(keys) - at);
-            uint64_t hashes[batch_keys] = {};
+            henge_key batch[batch_keys];
             for (std::size_t i = 0; i < count; i++) {
                 const std::string_view key = keys[at + i];
-                hashes[i] = henge_ring_hash(key.data(), key.size());
+                batch[i] = {key.data(), key.size()};
             }
-            status = look_up(seen, hashes, count, replicas, results_out + at);
+            status = look_up(seen, batch, count, replicas, results_out + at, nullptr);
         }
         return status;
     }

@@ -1,25 +1,27 @@
 /* henge/inline.h - inline fast paths for read-side critical sections and owner lookups.
  *
  *     const struct henge_view *view;
+ *     struct henge_endpoint owner;
  *     henge_inline_begin(reader, &view);
- *     const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
- *     uint32_t slot = henge_inline_owner_hash(ring, henge_ring_hash("user:17", 7));
- *     printf("the owner of user:17 is %s\n", henge_view_is_up(view, slot) ? "up" : "down");
+ *     if (henge_inline_locate(view, henge_ring_hash("user:17", 7), 3, &owner) == HENGE_OK) {
+ *         printf("user:17 is in slot %u\n", (unsigned)owner.slot);
+ *     }
  *     henge_inline_end(reader);
  *
- * These functions are equivalent to henge_reader_begin, henge_reader_end and henge_ring_owner_hash,
- * follow the same threading rules, and can be mixed with them freely. Lookups are inlined for rings
- * of up to 16,384 virtual nodes and 255 slots, for example 163 members with 100 virtual nodes each.
- * Larger rings fall back to a library call.
+ * henge_inline_begin, henge_inline_end, henge_inline_locate and henge_inline_owner_hash are
+ * equivalent to the library functions that their descriptions name, follow the same threading
+ * rules, and can be mixed with them freely. Lookups are inlined for rings of up to 16,384 virtual
+ * nodes and 255 slots, for example 163 members with 100 virtual nodes each. Larger rings fall back
+ * to a library call.
  *
- * Every ring and reader starts with a layout number, which each call checks. If the application
- * runs with a libhenge whose layout differs from this header, it also falls back to the library.
- * The structs below are therefore implementation details: use only the three functions shown
- * above. */
+ * Every ring, view and reader starts with a layout number, which each call checks. If the
+ * application runs with a libhenge whose layout differs from this header, it also falls back to the
+ * library. The structs below are therefore implementation details: use only those four
+ * functions. */
 #ifndef HENGE_INLINE_H
 #define HENGE_INLINE_H
 
-#include <henge/reader.h>
+#include <henge/routing.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -70,6 +72,44 @@ static inline uint32_t henge_inline_owner_hash(const struct henge_ring *ring, ui
         return slot;
     }
     return henge_ring_owner_hash(ring, hash);
+}
+
+/* Identifies the layout of a view. It is higher than any view number, which is what a libhenge
+ * without henge_inline_locate has at that offset. */
+#define HENGE_INLINE_VIEW_LAYOUT UINT64_C(0x68656e6765010001)
+
+/* The leading fields of a view. Both arrays are indexed by slot. */
+struct henge_inline_view {
+    uint64_t layout;
+    struct henge_inline_ring ring;
+    const struct henge_endpoint *endpoints; /* without their slots; ID 0 if there is no member */
+    const uint8_t *states;                  /* HENGE_OWNER_UP alone if serving and reachable */
+};
+
+/* Returns false if the first owner is not the result, or the ring's table cannot name it. */
+static inline bool henge_inline_find_live(const struct henge_inline_view *head, uint64_t hash,
+                                          uint32_t *slot_out) {
+    return head->layout == HENGE_INLINE_VIEW_LAYOUT &&
+           henge_inline_find(&head->ring, hash, slot_out) &&
+           __atomic_load_n(&head->states[*slot_out], __ATOMIC_RELAXED) == HENGE_OWNER_UP &&
+           head->endpoints[*slot_out].id != 0;
+}
+
+/* Equivalent to henge_view_locate. [wait-free] */
+static inline HENGE_MUST_CHECK enum henge_status
+henge_inline_locate(const struct henge_view *view, uint64_t hash, size_t replicas,
+                    struct henge_endpoint *endpoint_out) {
+    const struct henge_inline_view *head = (const struct henge_inline_view *)view;
+    const bool is_plain = replicas >= 1 && replicas <= HENGE_ROUTE_OWNERS_MAX; /* has no flag */
+    uint32_t slot = 0;
+    if (__builtin_expect(is_plain && henge_inline_find_live(head, hash, &slot), 1)) {
+        const struct henge_endpoint *found = &head->endpoints[slot];
+        endpoint_out->id = found->id;
+        endpoint_out->address = found->address;
+        endpoint_out->slot = slot;
+        return HENGE_OK;
+    }
+    return henge_view_locate(view, hash, replicas, endpoint_out);
 }
 
 /* Identifies the layout of a reader. It is higher than any view number. */

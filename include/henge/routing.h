@@ -42,8 +42,8 @@ henge_view_endpoint(const struct henge_view *view, uint32_t slot,
  * more recent than the view. [wait-free] */
 HENGE_PUBLIC bool henge_view_is_unreachable(const struct henge_view *view, uint32_t slot);
 
-/* A flag for the `replicas` argument of henge_view_locate, henge_view_locate_many and the lookups
- * of henge/ffi.h, as in `3 | HENGE_LOCATE_NEARBY`. The lookup then chooses the first owner that is
+/* A flag for the `replicas` argument of henge_view_locate, its batch forms and the lookups of
+ * henge/ffi.h, as in `3 | HENGE_LOCATE_NEARBY`. The lookup then chooses the first owner that is
  * up, serving and reachable, and advertises the same region and zone as this node. A follower is in
  * its publisher's zone. The flag has no effect if there is no such owner, or this node has no zone.
  *
@@ -72,9 +72,23 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_view_locate(const struct henge_view *view, uint64_t hash, size_t replicas,
                   struct henge_endpoint *endpoint_out);
 
-/* Batch form of henge_view_locate, which overlaps the cache misses of the lookups. It writes one
- * endpoint for each of the `count` hashes. If a hash has no owner that is up, or the ring is empty,
- * the endpoint has ID 0 and the slot HENGE_NO_SLOT. Fails only with HENGE_INVALID. [wait-free] */
+/* A key of a batch. `bytes` may be NULL if the size is 0. */
+struct henge_key {
+    const void *bytes;
+    size_t size;
+};
+
+/* Batch form of henge_ring_hash and henge_view_locate. It hashes several keys at a time and
+ * overlaps their cache misses, so each key takes a fraction of the time of a single lookup.
+ *
+ * It writes one endpoint for each of the `count` keys, and their hashes unless `hashes_out` is
+ * NULL. If a key has no owner that is up, or the ring is empty, the endpoint has ID 0 and the slot
+ * HENGE_NO_SLOT. Fails only with HENGE_INVALID, and then writes nothing. [wait-free] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_view_locate_keys(const struct henge_view *view, const struct henge_key *keys, size_t count,
+                       size_t replicas, struct henge_endpoint *endpoints_out, uint64_t *hashes_out);
+
+/* Like henge_view_locate_keys, for an application that already has the hashes. [wait-free] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_view_locate_many(const struct henge_view *view, const uint64_t *hashes, size_t count,
                        size_t replicas, struct henge_endpoint *endpoints_out);
@@ -110,8 +124,15 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_view_locate_all(const struct henge_view *view, uint64_t hash, size_t replicas,
                       struct henge_owners *owners_out);
 
-/* Batch form of henge_view_locate_all. It writes one result for each of the `count` hashes, or
- * fails and writes none. [wait-free] */
+/* Batch form of henge_ring_hash and henge_view_locate_all. It writes one result for each of the
+ * `count` keys, and their hashes unless `hashes_out` is NULL. If it fails, it writes nothing.
+ * [wait-free] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_view_locate_all_keys(const struct henge_view *view, const struct henge_key *keys,
+                           size_t count, size_t replicas, struct henge_owners *owners_out,
+                           uint64_t *hashes_out);
+
+/* Like henge_view_locate_all_keys, for an application that already has the hashes. [wait-free] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_view_locate_all_many(const struct henge_view *view, const uint64_t *hashes, size_t count,
                            size_t replicas, struct henge_owners *owners_out);

@@ -4,7 +4,8 @@
 #include "core/node/rings/ring_cache.h"
 #include "ring/ring.h"
 
-enum { UP_BYTES = RING_SLOT_STATES_BYTES(SHARED_SLOTS_MAX) };
+/* The values above SHARED_SLOTS_MAX are always down: see struct endpoint_lookup. */
+enum { UP_BYTES = HENGE_NO_SLOT + 1 };
 
 static size_t parts_bytes(uint32_t slots) {
     return (slots + LIVE_STATUS_PART_SLOTS - 1) / LIVE_STATUS_PART_SLOTS *

@@ -9,7 +9,7 @@
 #include "core/node/views/live_status.h"
 #include "core/node/rings/shared_ring.h"
 #include "core/node/rings/view_topology.h"
-#include "henge/reader.h"
+#include "henge/inline.h"
 #include "membership/membership.h"
 #include "ring/endpoint_lookup.h"
 
@@ -39,6 +39,7 @@ struct view_slots {
 };
 
 struct henge_view {
+    struct henge_inline_view header; /* its layout is 0 unless henge_inline_locate can decide */
     uint64_t number;
     struct epoch_entry entry;
     _Atomic uint32_t pins; /* by any thread; see henge_view_pin */

@@ -106,13 +106,29 @@ bool view_can_use_nearby_table(const struct endpoint_lookup *lookup) {
            lookup->has_three_owners && !lookup->ring->is_compact && lookup->ring->partitions == 0;
 }
 
+/* The kernels of narrow and partitioned rings use no vectors. */
+static const struct ring_kernel *vector_kernel(const struct henge_ring *ring) {
+    return ring->kernel->hash_keys != NULL ? ring->kernel : ring_kernel_best();
+}
+
+static struct locator first_locator(const struct endpoint_lookup *lookup) {
+    const struct henge_ring *ring = lookup->ring;
+    if (lookup->entries == NULL || ring->points_count == 0) {
+        return (struct locator){.one = search_first};
+    }
+    /* The cells of a compact ring decide hardly any lookup. */
+    const bool has_tables = ring->partitions != 0 || !ring->is_compact;
+    return (struct locator){.one = has_tables ? ring->kernel->first.one : search_first,
+                            .group = vector_kernel(ring)->first.group};
+}
+
 static struct locator nearby_locator(const struct endpoint_lookup *lookup) {
     const struct henge_ring *ring = lookup->ring;
     if (lookup->zone == ENDPOINT_NO_ZONE) {
         return lookup->first;
     }
     if (view_can_use_nearby_table(lookup)) {
-        return (ring_is_narrow(ring) ? ring_kernel_best() : ring->kernel)->nearby_by_table;
+        return vector_kernel(ring)->nearby_by_table;
     }
     return lookup->entries != NULL && lookup->has_three_owners
                ? ring->kernel->nearby
@@ -127,15 +143,25 @@ static struct owners_locator owners_locator(const struct henge_view *view) {
     const bool has_tables = ring->partitions != 0 ? ring->has_spread_partitions : !ring->is_compact;
     return lookup->entries != NULL && lookup->has_three_owners && has_tables &&
                    view->ring_next->ring == ring
-               ? ring->kernel->all
+               ? (struct owners_locator){ring->kernel->all.one, vector_kernel(ring)->all.group}
                : (struct owners_locator){0};
+}
+
+/* With layout 0, henge_inline_locate calls henge_view_locate. */
+static struct henge_inline_view inline_header(const struct endpoint_lookup *lookup) {
+    if (lookup->first.one == search_first || !ring_is_narrow(lookup->ring)) {
+        return (struct henge_inline_view){0};
+    }
+    return (struct henge_inline_view){.layout = HENGE_INLINE_VIEW_LAYOUT,
+                                      .ring = lookup->ring->header,
+                                      .endpoints = (const void *)lookup->entries,
+                                      .states = (const void *)lookup->up_by_slot};
 }
 
 void view_locate_init(struct henge_view *view, const struct endpoint_entry *entries,
                       uint32_t zone) {
     const struct henge_ring *ring = view->ring->ring;
     const uint32_t owners = ring->partitions != 0 ? ring->partition_width : ring->members_count;
-    const bool has_fast_path = entries != NULL && ring->points_count > 0;
     struct endpoint_lookup *lookup = &view->endpoints;
     lookup->ring = ring;
     lookup->entries = entries;
@@ -143,14 +169,13 @@ void view_locate_init(struct henge_view *view, const struct endpoint_entry *entr
     lookup->zone = zone;
     lookup->has_three_owners = owners >= TABLE_OWNERS;
     lookup->search = search;
-    lookup->first = has_fast_path ? ring->kernel->first : (struct locator){.one = search_first};
-    if (ring->is_compact && ring->partitions == 0) {
-        lookup->first.one = search_first; /* its cells decide hardly any lookup */
-    }
+    lookup->first = first_locator(lookup);
     lookup->nearby = nearby_locator(lookup);
     lookup->all = owners_locator(view);
     for (uint32_t rank = 0; rank < TABLE_OWNERS; rank++) {
         lookup->repeat_flags[rank] = rank < ring->zones_count ? 0 : HENGE_OWNER_ZONE_REPEAT;
     }
     lookup->search_all = search_all;
+    lookup->hash_keys = vector_kernel(ring)->hash_keys;
+    view->header = inline_header(lookup);
 }

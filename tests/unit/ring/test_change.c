@@ -22,7 +22,7 @@ static uint64_t held(struct memory *memory) {
 }
 
 static void check_equal(const struct henge_ring *ring, const struct henge_ring *built) {
-    cr_assert_eq(ring->shift, built->shift);
+    cr_assert_eq(ring->cells_count, built->cells_count);
     cr_assert_eq(ring->points_count, built->points_count);
     cr_assert_eq(ring->slots_count, built->slots_count);
     cr_assert_eq(ring->members_count, built->members_count);
@@ -30,7 +30,7 @@ static void check_equal(const struct henge_ring *ring, const struct henge_ring *
     cr_assert_eq(ring->fingerprint, built->fingerprint);
     cr_assert_eq(ring->version, built->version);
     cr_assert_eq(ring->up_by_slot, built->up_by_slot);
-    const size_t cells = ring_cells_count(built);
+    const size_t cells = built->cells_count;
     const size_t slots = built->slots_count;
     cr_assert_arr_eq(ring->points, built->points, built->points_count * sizeof(*built->points));
     cr_assert_arr_eq(ring->starts, built->starts, (cells + 1) * sizeof(*built->starts));

@@ -5,7 +5,7 @@
 
 enum { SLOTS = 1000, PARTITIONS = 64, WIDTH = 3 };
 
-static _Atomic uint8_t up[RING_SLOT_STATES_BYTES(SLOTS)];
+static _Atomic uint8_t up[SLOTS];
 static uint32_t loads[SLOTS];
 
 /* The first state that any of the owners has decides who is eligible. */

@@ -154,7 +154,7 @@ static void check_slots(const struct henge_ring *ring, uint64_t hash, size_t cou
 Test(replicas, use_every_zone_before_they_repeat_one) {
     struct memory memory;
     memory_init(&memory, NULL);
-    _Atomic uint8_t up[3] = {3, 3, 1};
+    _Atomic uint8_t up[5] = {SLOT_SERVING, SLOT_SERVING, SLOT_SERVING, SLOT_SERVING, SLOT_SERVING};
     const struct token_source source = {.fill = fill_by_slot};
     const struct ring_parameters parameters = {.version = 9, .up_by_slot = up, .tokens = &source};
     struct henge_ring *ring = NULL;

@@ -132,7 +132,7 @@ Test(walk, of_an_empty_ring_is_empty) {
 Test(pick, returns_the_first_owner_that_is_up_and_not_overloaded) {
     struct memory memory;
     memory_init(&memory, NULL);
-    _Atomic uint8_t up[2] = {3, 1};
+    _Atomic uint8_t up[3] = {SLOT_SERVING, SLOT_SERVING, SLOT_SERVING};
     struct world *world = world_regular(3, 3, 10);
     world->parameters.up_by_slot = up;
     world_sort(world);

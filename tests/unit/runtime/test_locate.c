@@ -161,7 +161,10 @@ static void check_lookups(const struct henge_view *of, size_t replicas, bool is_
         struct henge_endpoint one = {.slot = HENGE_NO_SLOT};
         is_right &= henge_view_locate(of, hashes[i], argument, &one) ==
                     (expected.id != 0 ? HENGE_OK : HENGE_GONE);
+        struct henge_endpoint inlined;
+        endpoint_clear_if_failed(henge_inline_locate(of, hashes[i], argument, &inlined), &inlined);
         is_right &= memcmp(&one, &expected, sizeof(one)) == 0 &&
+                    memcmp(&inlined, &expected, sizeof(one)) == 0 &&
                     memcmp(&batch[i], &expected, sizeof(one)) == 0;
     }
     if (!is_right) {
@@ -213,13 +216,22 @@ static void check_all_owners(const struct henge_view *of, size_t replicas) {
     }
 }
 
+/* A narrow ring keeps its own kernel, and takes only the batches from an instruction set. */
+static void use_kernel(struct henge_view *of, const struct ring_kernel *kernel) {
+    struct endpoint_lookup *lookup = &of->endpoints;
+    if (!ring_is_narrow(of->ring->ring)) {
+        of->ring->ring->kernel = kernel;
+    }
+    view_locate_init(of, lookup->entries, lookup->zone);
+    lookup->first.group = lookup->first.group != NULL ? kernel->first.group : NULL;
+    lookup->all.group = lookup->all.group != NULL ? kernel->all.group : NULL;
+}
+
 static void check_view(const struct henge_view *of) {
     static const char *const kernels[] = {"plain", "sse2", "avx2", "neon"};
-    struct henge_ring *ring = of->ring->ring;
     for (size_t i = 0; i < sizeof(kernels) / sizeof(*kernels); i++) {
-        if (!ring_is_narrow(ring) && ring_kernel_of_name(kernels[i]) != NULL) {
-            ring->kernel = ring_kernel_of_name(kernels[i]);
-            view_locate_init((struct henge_view *)of, of->endpoints.entries, of->endpoints.zone);
+        if (ring_kernel_of_name(kernels[i]) != NULL) {
+            use_kernel((struct henge_view *)of, ring_kernel_of_name(kernels[i]));
         }
         const size_t replicas = below(2) == 0 ? 3 : 1 + below(HENGE_ROUTE_OWNERS_MAX);
         check_lookups(of, replicas, false);
@@ -357,7 +369,7 @@ Test(three_zones, the_nearby_table_decides_nearly_all_lookups_and_agrees_at_ever
     const struct nearby_table *table = view()->nearby_table->table;
     unsigned undecided = 0, wrong = 0;
     for (unsigned i = 0; i < LOOKUPS; i++) {
-        const struct nearby_position at = nearby_position(table, random_u64(&draws));
+        const struct cell_position at = nearby_position(table, random_u64(&draws));
         size_t entry = 0;
         while (table->cells[at.cell].thresholds[entry] < at.key) {
             entry++;

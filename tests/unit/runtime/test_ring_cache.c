@@ -130,7 +130,7 @@ Test(ring_cache, heads_differ_in_version_and_liveness) {
     const struct ring_request fewer = request_of(MEMBERS - 1, 1);
     struct ring_table *table = ring_cache_get(cache, &fewer, NULL);
     struct henge_ring *heads[2];
-    memset((void *)up[0], 0x03, sizeof(up[0]));
+    memset((void *)up[0], SLOT_SERVING, sizeof(up[0]));
     for (uint64_t i = 0; i < 2; i++) {
         const struct ring_parameters own = {.version = 10 + i, .up_by_slot = up[i]};
         heads[i] = ring_share(&memory, table->ring, &own);

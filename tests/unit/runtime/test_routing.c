@@ -18,7 +18,7 @@ TestSuite(endpoint, .init = world_begin, .fini = world_end, .timeout = 60);
 static struct random draws;
 static uint64_t seed;
 /* How often each case occurred. */
-static struct { unsigned first_owner, later_owner, no_owner, pending, unlisted; } seen;
+static struct { unsigned first_owner, later_owner, no_owner, pending, unlisted, inlined; } seen;
 
 /* Criterion's assertions are slow even when they pass. */
 #define REQUIRE(condition)                                                                         \
@@ -69,6 +69,11 @@ static void check_hash(const struct henge_view *of, uint64_t hash, size_t replic
         REQUIRE(memcmp(&located, &expected, sizeof(expected)) == 0);
     }
     REQUIRE(memcmp(batched_endpoint, &expected, sizeof(expected)) == 0);
+    located = (struct henge_endpoint){.slot = HENGE_NO_SLOT};
+    REQUIRE(henge_inline_locate(of, hash, replicas, &located) == status);
+    REQUIRE(memcmp(&located, &expected, sizeof(expected)) == 0);
+    uint32_t slot;
+    seen.inlined += henge_inline_find_live(&of->header, hash, &slot);
 }
 
 /* Half of the hashes are at the boundary of a range, where the kernels take their slow paths. */
@@ -170,6 +175,42 @@ static void check_batch(const struct henge_view *of, size_t replicas) {
     check_nearby((struct henge_view *)of, hashes, count / 2, replicas);
 }
 
+/* The hashes are optional, so every other batch does without them. */
+static void check_keys(const struct henge_view *of, size_t replicas) {
+    static const char text[] = "Each key of a batch is a random part of this sentence, of any size";
+    static struct henge_key keys[BATCH_MAX];
+    static struct henge_endpoint endpoints[BATCH_MAX], nearby[BATCH_MAX];
+    static struct henge_owners owners[BATCH_MAX];
+    static uint64_t hashes[2][BATCH_MAX];
+    const size_t count = below(BATCH_MAX), least = below(2) == 0 ? 0 : 9;
+    const bool wants_hashes = below(2) == 0;
+    for (size_t i = 0; i < count; i++) {
+        keys[i] = (struct henge_key){&text[below(30)], least + below(least == 0 ? 36 : 8)};
+    }
+    memset(hashes, 0, sizeof(hashes));
+    owners[count].owners_count = endpoints[count].slot = UINT32_MAX;
+    REQUIRE(henge_view_locate_keys(of, keys, count, replicas, endpoints,
+                                   wants_hashes ? hashes[0] : NULL) == HENGE_OK);
+    REQUIRE(henge_view_locate_all_keys(of, keys, count, replicas, owners,
+                                       wants_hashes ? hashes[1] : NULL) == HENGE_OK);
+    REQUIRE(henge_view_locate_keys(of, keys, count, replicas | HENGE_LOCATE_NEARBY, nearby, NULL) ==
+            HENGE_OK);
+    REQUIRE(owners[count].owners_count == UINT32_MAX && endpoints[count].slot == UINT32_MAX);
+    REQUIRE(hashes[0][count] == 0 && hashes[1][count] == 0);
+    for (size_t i = 0; i < count; i++) {
+        const uint64_t hash = henge_ring_hash(keys[i].bytes, keys[i].size);
+        struct henge_route route;
+        struct henge_endpoint one;
+        REQUIRE(!wants_hashes || (hashes[0][i] == hash && hashes[1][i] == hash));
+        REQUIRE(henge_view_route(of, hash, replicas, &route) == HENGE_OK);
+        check_hash(of, hash, replicas, &route, &endpoints[i]);
+        check_owners(of, &route, &owners[i]);
+        endpoint_clear_if_failed(
+            henge_inline_locate(of, hash, replicas | HENGE_LOCATE_NEARBY, &one), &one);
+        REQUIRE(memcmp(&one, &nearby[i], sizeof(one)) == 0);
+    }
+}
+
 static void check_view(const struct henge_view *of) {
     for (uint32_t slot = 0; slot < 2 * MEMBERS_MAX; slot++) {
         struct henge_member member;
@@ -184,6 +225,7 @@ static void check_view(const struct henge_view *of) {
     for (size_t replicas = 1; replicas <= HENGE_ROUTE_OWNERS_MAX; replicas++) {
         check_batch(of, replicas);
     }
+    check_keys(of, below(2) == 0 ? 3 : 1 + below(HENGE_ROUTE_OWNERS_MAX));
 }
 
 /* Rings with more than 255 slots have a different layout. With odd seeds, a weight is changing. */
@@ -327,6 +369,7 @@ Test(routing, agrees_with_routes_in_an_installed_ring) {
 
 Test(routing, agrees_with_routes_in_a_managed_token_ring) {
     check_seeds(place_by_tokens);
+    cr_expect_gt(seen.inlined, 0);
 }
 
 Test(routing, agrees_with_routes_in_partitions) {
@@ -373,6 +416,16 @@ Test(routing, reports_an_empty_ring) {
     cr_expect_eq(henge_view_locate_all_many(view(), &hash, 1, 3, &owners), HENGE_EMPTY);
     cr_expect_eq(henge_view_locate_many(view(), &hash, 1, 3, &endpoint), HENGE_OK);
     cr_expect(endpoint.slot == HENGE_NO_SLOT && endpoint.id == 0);
+    cr_expect_eq(henge_inline_locate(view(), hash, 3, &endpoint), HENGE_EMPTY);
+
+    const struct henge_key key = {"key", 3};
+    uint64_t hashed = 0;
+    cr_expect_eq(henge_view_locate_all_keys(view(), &key, 1, 3, &owners, &hashed), HENGE_EMPTY);
+    cr_expect_eq(hashed, 0);
+    endpoint.id = 1;
+    cr_expect_eq(henge_view_locate_keys(view(), &key, 1, 3, &endpoint, &hashed), HENGE_OK);
+    cr_expect(endpoint.slot == HENGE_NO_SLOT && endpoint.id == 0);
+    cr_expect_eq(hashed, henge_ring_hash("key", 3));
     world_end();
 }
 
@@ -386,6 +439,11 @@ Test(endpoint, invalid_arguments_are_rejected) {
         cr_expect_eq(henge_view_locate_many(view(), NULL, 0, invalid[i], NULL), HENGE_INVALID);
         cr_expect_eq(henge_view_locate_all(view(), 1, invalid[i], &owners), HENGE_INVALID);
         cr_expect_eq(henge_view_locate_all_many(view(), NULL, 0, invalid[i], NULL), HENGE_INVALID);
+        cr_expect_eq(henge_inline_locate(view(), 1, invalid[i], &endpoint), HENGE_INVALID);
+        cr_expect_eq(henge_view_locate_keys(view(), NULL, 0, invalid[i], NULL, NULL),
+                     HENGE_INVALID);
+        cr_expect_eq(henge_view_locate_all_keys(view(), NULL, 0, invalid[i], NULL, NULL),
+                     HENGE_INVALID);
         cr_expect_eq(henge_view_route_many(view(), NULL, 0, invalid[i], NULL), HENGE_INVALID);
     }
     cr_expect_eq(henge_view_endpoint(view(), HENGE_NO_SLOT, &endpoint), HENGE_NOT_FOUND);
