@@ -40,7 +40,7 @@ target_sources(bench_route PRIVATE ring/ketama.c ring/lookup_peers.c ring/route_
 # Maglev the fastest flags. bench_route checks that the processor can run that code.
 add_library(bench_route_loaded OBJECT ring/route_henge.c)
 target_compile_definitions(bench_route_loaded PRIVATE ROUTE_LOADED)
-add_library(bench_route_native OBJECT ring/route_maglev.c)
+add_library(bench_route_native OBJECT ring/route_inline.c ring/route_maglev.c ring/route_tuned.c)
 target_compile_definitions(bench_route_native PRIVATE ROUTE_NATIVE)
 target_compile_options(bench_route_native PRIVATE -fno-stack-protector -fomit-frame-pointer)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|amd64|AMD64")

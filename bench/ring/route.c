@@ -18,12 +18,16 @@
 enum {
     SAMPLE_KEYS = 1024,
     SAMPLES = 16,
-    KEYS = SAMPLES * SAMPLE_KEYS,
+    COLD_PASSES = 2,
+    WARM_PASSES = 8, /* random keys need that many to touch nearly all of a large table */
+    VARIED_BYTES_MIN = 4,
+    VARIED_BYTES_MAX = 32,
+    SMALL_RINGS = 2,
     ROUNDS_MAX = 1000,
     WORKING_SET_BITS = 25,
     WORK_LINES = 16,
     LIBRARIES_MAX = 2,
-    CASES_MAX = 64
+    CASES_MAX = 96
 };
 
 enum mode { WARM, DEPENDENT, COLD, MODES_COUNT };
@@ -33,6 +37,12 @@ struct options {
     const char *libraries[LIBRARIES_MAX];
     size_t libraries_count;
     bool json;
+};
+
+/* A node with its members, and the other algorithms' tables for them. */
+struct cluster {
+    struct route_node router;
+    struct route_tables tables;
 };
 
 /* A method, and the tables or the library on which it runs. */
@@ -47,7 +57,8 @@ static const char help[] =
     "                         [--library PATH]...\n\n"
     "Measures nanoseconds from a 16-byte key to the address of the first live owner of three,\n"
     "compared with Maglev at equal work. --all adds how Maglev places replicas, and the lookup of\n"
-    "a single owner with Maglev, jump hash and, in a build with libmemcached, ketama.\n\n"
+    "a single owner with Maglev, jump hash and, in a build with libmemcached, ketama. It also\n"
+    "adds keys of other sizes, and rings of 10 and 100 members.\n\n"
     "  --all        show every result, and a legend\n"
     "  --json       print one JSON object instead of the table\n"
     "  --members N  members, with 100 virtual nodes each, 1..10000 (1000)\n"
@@ -63,11 +74,15 @@ static const char legend[] =
     "Every row hashes the key and copies an address. henge's rows also check liveness, and begin\n"
     "and end a read-side critical section for each key or batch.\n\n"
     "  route, endpoint, locate, locate_all  the henge_view functions of these names\n"
+    "  _keys, _many  their batch forms, for keys and for hashes\n"
+    "  inline_locate the section and the lookup of henge/inline.h\n"
+    "  4 to 32 bytes keys of random sizes; all others have 16 bytes\n"
     "  member        henge_members_by_slot\n"
     "  nearby        locate with HENGE_LOCATE_NEARBY\n"
     "  equal work    like locate: a critical section, the first live owner of three, an endpoint\n"
     "  3 of Maglev   like locate_all: the flags and endpoints of three owners, from a second table\n"
     "  native        compiled for the processor, and without the library's hardening\n"
+    "  tuned         native, with henge's vector hash in batches, and otherwise inlined\n"
     "  library N     a follower in the Nth --library, which needs no critical section\n"
     "  Maglev, jump  a single owner, with henge's key hash and a flat array of addresses\n"
     "  ketama        libmemcached's, with MD5; at most 100 members, which is its limit\n"
@@ -79,12 +94,38 @@ static const char legend[] =
 
 static struct route_case cases[CASES_MAX];
 static size_t cases_count;
-static struct route_key keys[KEYS];
+static struct route_key keys[SAMPLE_KEYS];
 static struct henge_address addresses[ROUTE_BATCH_MAX];
 static volatile uint8_t working_set[1 << WORKING_SET_BITS];
 
 static size_t keys_per_call(const struct route_tables *tables, const struct route_method *method) {
     return (method->flags & METHOD_BATCHED) != 0 ? tables->batch : 1;
+}
+
+/* Each sample gets new keys, or else the processor would learn their branches. They lie one after
+ * another and are cached, as in a request that has just been parsed. */
+static void draw_keys(const struct route_method *method) {
+    static uint64_t words[SAMPLE_KEYS * VARIED_BYTES_MAX / sizeof(uint64_t)];
+    static uint64_t seed;
+    struct random random = random_of_seed(++seed);
+    if ((method->flags & METHOD_DESCRIBED) == 0) {
+        for (size_t i = 0; i < SAMPLE_KEYS; i++) {
+            keys[i] = (struct route_key){.words = {random_u64(&random), random_u64(&random)}};
+        }
+        return;
+    }
+    const size_t sizes = VARIED_BYTES_MAX - VARIED_BYTES_MIN + 1;
+    size_t used = 0;
+    for (size_t i = 0; i < SAMPLE_KEYS; i++) {
+        const size_t size = (method->flags & METHOD_VARIED) != 0
+                                ? VARIED_BYTES_MIN + random_below(&random, sizes)
+                                : sizeof(keys[i].words);
+        keys[i].described = (struct henge_key){(const char *)words + used, size};
+        used += size;
+    }
+    for (size_t i = 0; i * sizeof(*words) < used; i++) {
+        words[i] = random_u64(&random);
+    }
 }
 
 static double sample_warm(const struct route_tables *tables, const struct route_method *method,
@@ -119,8 +160,7 @@ static void read_working_set(size_t lines) {
     }
 }
 
-/* Times each call, and subtracts the cost of reading the clock. The keys themselves are cached, as
- * they are after parsing a request. */
+/* Times each call, and subtracts the cost of reading the clock. The copy keeps the keys cached. */
 static double sample_cold(const struct route_tables *tables, const struct route_method *method,
                           const struct route_key *sample) {
     const size_t step = keys_per_call(tables, method);
@@ -147,12 +187,13 @@ static const struct {
                         [DEPENDENT] = {"dependent", sample_dependent},
                         [COLD] = {"cold", sample_cold}};
 
-/* The first pass over the keys only replaces what the previous method has left in the caches. */
+/* All passes but the last only replace what the previous method has left in the caches. */
 static double time_round(const struct route_case *timed, size_t mode) {
     double samples[SAMPLES];
-    for (int pass = 0; pass < 2; pass++) {
+    for (int pass = 0; pass < (mode == COLD ? COLD_PASSES : WARM_PASSES); pass++) {
         for (size_t i = 0; i < SAMPLES; i++) {
-            samples[i] = modes[mode].sample(&timed->tables, timed->method, &keys[i * SAMPLE_KEYS]);
+            draw_keys(timed->method);
+            samples[i] = modes[mode].sample(&timed->tables, timed->method, keys);
         }
     }
     struct report_row row = {0};
@@ -160,12 +201,12 @@ static double time_round(const struct route_case *timed, size_t mode) {
     return row.value;
 }
 
-/* Compares each case with its reference among the methods of the same library. */
+/* Compares each case with its reference among the methods of the same library and ring. */
 static void add_references(struct report_row *rows) {
     for (size_t i = 0; i < cases_count; i++) {
         const char *reference = cases[i].method->reference;
         for (size_t k = 0; reference != NULL && k < cases_count; k++) {
-            if (cases[k].tables.library == cases[i].tables.library &&
+            if (strcmp(cases[k].prefix, cases[i].prefix) == 0 &&
                 strcmp(cases[k].method->name, reference) == 0) {
                 rows[i].reference = rows[k].name;
                 rows[i].reference_value = rows[k].value;
@@ -178,7 +219,7 @@ static void add_references(struct report_row *rows) {
 static void measure(const struct options *options,
                     const struct report_row placement[ROUTE_PLACEMENT_ROWS]) {
     static double results[CASES_MAX][ROUNDS_MAX];
-    static char names[MODES_COUNT * CASES_MAX][64];
+    static char names[MODES_COUNT * CASES_MAX][96];
     static struct report_row rows[MODES_COUNT * CASES_MAX + ROUTE_PLACEMENT_ROWS];
     size_t count = 0;
     for (size_t mode = 0; mode < MODES_COUNT; mode++) {
@@ -188,14 +229,13 @@ static void measure(const struct options *options,
             }
         }
         for (size_t i = 0; i < cases_count; i++, count++) {
-            const bool is_capped = (cases[i].method->flags & METHOD_NEEDS_KETAMA) != 0 &&
-                                   options->members > KETAMA_MEMBERS_MAX;
+            const size_t members = cases[i].tables.peers.members;
+            const bool is_capped =
+                (cases[i].method->flags & METHOD_NEEDS_KETAMA) != 0 && members > KETAMA_MEMBERS_MAX;
             snprintf(names[count], sizeof(names[count]), "%s%s, %s", cases[i].prefix,
                      cases[i].method->name, modes[mode].name);
-            rows[count] =
-                (struct report_row){.name = names[count],
-                                    .n = is_capped ? KETAMA_MEMBERS_MAX : options->members,
-                                    .unit = "ns"};
+            rows[count] = (struct report_row){
+                .name = names[count], .n = is_capped ? KETAMA_MEMBERS_MAX : members, .unit = "ns"};
             report_set_samples(&rows[count], results[i], options->rounds);
         }
         add_references(&rows[count - cases_count]);
@@ -207,11 +247,27 @@ static void measure(const struct options *options,
     }
 }
 
-static bool method_agrees(const struct route_tables *tables, const struct route_method *method) {
+/* By the general functions, which share the least code with the others. */
+static struct henge_address expected_address(const struct route_tables *tables, uint64_t hash) {
+    const struct henge_view *view;
+    struct henge_route route;
+    struct henge_member owner;
+    henge_reader_begin(tables->reader, &view);
+    const bool is_found =
+        henge_view_route(view, hash, ROUTE_REPLICAS, &route) == HENGE_OK &&
+        henge_members_by_slot(view, route_first_slot_up(&route), &owner) == HENGE_OK;
+    henge_reader_end(tables->reader);
+    return is_found ? owner.address : (struct henge_address){0};
+}
+
+static bool sample_agrees(const struct route_tables *tables, const struct route_method *method) {
     const size_t step = keys_per_call(tables, method);
-    for (size_t i = 0; i < KEYS - KEYS % step; i++) {
-        struct henge_address expected;
-        route_node_methods[0].resolve(tables, &keys[i], &expected);
+    draw_keys(method);
+    for (size_t i = 0; i < SAMPLE_KEYS - SAMPLE_KEYS % step; i++) {
+        const uint64_t hash = (method->flags & METHOD_DESCRIBED) != 0
+                                  ? henge_ring_hash(keys[i].described.bytes, keys[i].described.size)
+                                  : route_hash(&keys[i]);
+        const struct henge_address expected = expected_address(tables, hash);
         if (i % step == 0) {
             method->resolve(tables, &keys[i], addresses);
         }
@@ -223,15 +279,21 @@ static bool method_agrees(const struct route_tables *tables, const struct route_
     return true;
 }
 
-/* Adds the methods that can run. Returns false if one gives a wrong result. */
+/* Adds the methods that can run and have the `required` flags. Returns false if one gives a wrong
+ * result. */
 static bool add_cases(const struct route_method *methods, const struct route_tables *tables,
-                      const char *prefix) {
+                      unsigned required, const char *prefix) {
+    const bool has_keys = tables->library == NULL || tables->library->view_locate_keys != NULL;
+    const unsigned lacking =
+        (has_keys ? 0 : METHOD_NEEDS_KEYS) | (tables->ketama != NULL ? 0 : METHOD_NEEDS_KETAMA);
     for (const struct route_method *method = methods; method->name != NULL; method++) {
-        if ((method->flags & METHOD_NEEDS_KETAMA) != 0 && tables->ketama == NULL) {
+        if ((method->flags & (lacking | required)) != required) {
             continue;
         }
-        if ((method->flags & METHOD_FIRST_UP) != 0 && !method_agrees(tables, method)) {
-            return false;
+        for (size_t i = 0; (method->flags & METHOD_FIRST_UP) != 0 && i < SAMPLES; i++) {
+            if (!sample_agrees(tables, method)) {
+                return false;
+            }
         }
         cases[cases_count++] = (struct route_case){method, *tables, prefix};
     }
@@ -246,17 +308,25 @@ static bool can_run_native_maglev(void) {
 #endif
 }
 
-static bool add_all_cases(struct route_tables tables, const struct options *options,
-                          struct route_library *libraries) {
+static bool add_linked_cases(const struct route_tables *tables, unsigned required,
+                             const char *prefix) {
+    return add_cases(route_node_methods, tables, required, prefix) &&
+           (!can_run_native_maglev() ||
+            (add_cases(route_native_maglev_methods, tables, required, prefix) &&
+             add_cases(route_inline_methods, tables, required, prefix) &&
+             add_cases(route_tuned_maglev_methods, tables, required, prefix))) &&
+           add_cases(route_maglev_methods, tables, required, prefix) &&
+           add_cases(route_bare_methods, tables, required, prefix);
+}
+
+static bool add_library_cases(struct route_tables tables, const struct options *options,
+                              struct route_library *libraries) {
     static const char *const prefixes[LIBRARIES_MAX] = {"library 1: ", "library 2: "};
-    bool is_ready =
-        add_cases(route_node_methods, &tables, "") &&
-        (!can_run_native_maglev() || add_cases(route_native_maglev_methods, &tables, "")) &&
-        add_cases(route_maglev_methods, &tables, "") && add_cases(route_bare_methods, &tables, "");
+    bool is_ready = true;
     for (size_t i = 0; is_ready && i < options->libraries_count; i++) {
         tables.library = &libraries[i];
         is_ready = route_library_open(&libraries[i], options->libraries[i], tables.reader) &&
-                   add_cases(route_library_methods, &tables, prefixes[i]);
+                   add_cases(route_library_methods, &tables, 0, prefixes[i]);
     }
     return is_ready;
 }
@@ -275,13 +345,6 @@ static bool fill_maglev_replicas(struct route_tables *tables) {
 }
 
 static bool prepare(struct route_tables *tables, size_t members, size_t down) {
-    struct random random = random_of_seed(1);
-    for (size_t i = 0; i < KEYS; i++) {
-        keys[i] = (struct route_key){{i, random_u64(&random)}};
-    }
-    for (size_t i = 0; i < sizeof(working_set); i += 4096) {
-        working_set[i] = 1; /* untouched pages would all map the kernel's zero page */
-    }
     tables->ketama = ketama_create(members < KETAMA_MEMBERS_MAX ? members : KETAMA_MEMBERS_MAX);
     tables->addresses = calloc(members, sizeof(*tables->addresses));
     tables->endpoints =
@@ -302,15 +365,51 @@ static bool prepare(struct route_tables *tables, size_t members, size_t down) {
     return is_ready && fill_maglev_replicas(tables);
 }
 
+/* Returns false on failure. Close it in either case. */
+static bool cluster_open(struct cluster *cluster, size_t members, size_t down, size_t batch) {
+    if (!route_node_open(&cluster->router, members, down) ||
+        !route_node_use_nearby(&cluster->router)) {
+        return false;
+    }
+    cluster->tables = (struct route_tables){.reader = cluster->router.reader, .batch = batch};
+    return prepare(&cluster->tables, members, down);
+}
+
+static void cluster_close(struct cluster *cluster) {
+    struct route_tables *tables = &cluster->tables;
+    free(tables->maglev_replicas);
+    peers_release(&tables->peers);
+    ketama_destroy(tables->ketama);
+    free(tables->addresses);
+    free(tables->endpoints);
+    free((void *)tables->is_up);
+    route_node_close(&cluster->router);
+}
+
+/* They have the same share of members down. */
+static bool add_small_rings(struct cluster clusters[SMALL_RINGS], const struct options *options) {
+    static const size_t sizes[SMALL_RINGS] = {10, 100};
+    static const char *const prefixes[SMALL_RINGS] = {"10 members: ", "100 members: "};
+    bool is_ready = true;
+    for (size_t i = 0; is_ready && i < SMALL_RINGS; i++) {
+        const size_t down = sizes[i] * options->down / options->members;
+        is_ready = cluster_open(&clusters[i], sizes[i], down, options->batch) &&
+                   add_linked_cases(&clusters[i].tables, METHOD_SMALL_RINGS, prefixes[i]);
+    }
+    return is_ready;
+}
+
 static const struct report_headline headlines[] = {
     {"locate, warm", "Key to a live owner's address", "Maglev"},
     {"locate, dependent", "  each call waits for the last", "Maglev"},
     {"locate, cold", "  with cold caches", "Maglev"},
-    {"locate_many, warm", "The same in batches, per key", "Maglev"},
-    {"locate_many, cold", "  with cold caches", "Maglev"},
+    {"locate_keys, warm", "The same in batches, per key", "Maglev"},
+    {"tuned maglev in batches, warm", "  Maglev with henge's vector hash", "Maglev"},
+    {"locate_keys, cold", "  with cold caches", "Maglev"},
     {"nearby, warm", "The owner in the caller's zone", "any owner"},
     {"locate_all, warm", "All three owners", "Maglev"},
-    {"locate_all_many, warm", "  in batches, per key", "Maglev"},
+    {"locate_all_keys, warm", "  in batches, per key", "Maglev"},
+    {"tuned 3 of maglev in batches, warm", "  Maglev with henge's vector hash", "Maglev"},
     {"ring, peak load", "Busiest member, relative to the mean", NULL},
     {"ring, moved by a join", "Moved by a join, relative to the minimum", NULL},
     {0}};
@@ -321,9 +420,14 @@ static const struct label labels[] = {
     {"*, dependent", "*, dependent calls"},
     {"*, peak load", "*, highest replica load"},
     {"*, moved by a join", "*, copies moved by a join"},
+    {"10 members: *", "10 members: *"},
+    {"100 members: *", "100 members: *"},
+    {"*, 4 to 32 bytes", "*, 4 to 32 bytes"},
     {"* in batches", "* in batches"},
     {"live maglev", "Maglev at equal work"},
     {"native live maglev", "native Maglev at equal work"},
+    {"tuned maglev", "tuned Maglev"},
+    {"tuned 3 of maglev", "3 of tuned Maglev"},
     {"3 of maglev", "3 of Maglev"},
     {"native 3 of maglev", "3 of native Maglev"},
     {"maglev", "Maglev"},
@@ -368,15 +472,17 @@ int main(int argc, char **argv) {
         fprintf(stderr, "henge bench route: --down must not exceed --members\n");
         return 2;
     }
-    struct route_node router;
-    const bool is_open =
-        route_node_open(&router, options.members, options.down) && route_node_use_nearby(&router);
+    for (size_t i = 0; i < sizeof(working_set); i += 4096) {
+        working_set[i] = 1; /* untouched pages would all map the kernel's zero page */
+    }
+    struct cluster cluster = {0}, small[SMALL_RINGS] = {0};
     struct route_library libraries[LIBRARIES_MAX] = {0};
-    struct route_tables tables = {.reader = router.reader, .batch = options.batch};
     struct report_row placement[ROUTE_PLACEMENT_ROWS];
-    const bool is_ready = is_open && prepare(&tables, options.members, options.down) &&
-                          add_all_cases(tables, &options, libraries) &&
-                          route_placement_measure(&tables.peers, placement);
+    const bool is_ready = cluster_open(&cluster, options.members, options.down, options.batch) &&
+                          add_linked_cases(&cluster.tables, 0, "") &&
+                          add_small_rings(small, &options) &&
+                          add_library_cases(cluster.tables, &options, libraries) &&
+                          route_placement_measure(&cluster.tables.peers, placement);
     if (is_ready) {
         report_pin();
         measure(&options, placement);
@@ -386,12 +492,9 @@ int main(int argc, char **argv) {
     for (size_t i = 0; i < LIBRARIES_MAX; i++) {
         route_library_close(&libraries[i]);
     }
-    free(tables.maglev_replicas);
-    peers_release(&tables.peers);
-    ketama_destroy(tables.ketama);
-    free(tables.addresses);
-    free(tables.endpoints);
-    free((void *)tables.is_up);
-    route_node_close(&router);
+    for (size_t i = 0; i < SMALL_RINGS; i++) {
+        cluster_close(&small[i]);
+    }
+    cluster_close(&cluster);
     return is_ready ? 0 : 1;
 }

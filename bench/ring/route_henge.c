@@ -47,15 +47,6 @@ static void hash_batch(const struct route_tables *tables, const struct route_key
     }
 }
 
-static uint32_t first_up(const struct henge_route *route) {
-    for (uint32_t i = 0; i < route->owners_count; i++) {
-        if ((route->owners[i].flags & HENGE_OWNER_UP) != 0) {
-            return route->owners[i].slot;
-        }
-    }
-    return HENGE_NO_SLOT;
-}
-
 static void by_endpoint(const struct route_tables *tables, const struct route_key *key,
                         struct henge_address *address_out) {
     struct henge_route route;
@@ -63,7 +54,7 @@ static void by_endpoint(const struct route_tables *tables, const struct route_ke
     const struct henge_view *view = begin(tables);
     const bool is_found =
         CALL(view_route)(view, hash_of(tables, key), REPLICAS, &route) == HENGE_OK &&
-        CALL(view_endpoint)(view, first_up(&route), &owner) == HENGE_OK;
+        CALL(view_endpoint)(view, route_first_slot_up(&route), &owner) == HENGE_OK;
     end(tables);
     *address_out = is_found ? owner.address : no_address;
 }
@@ -91,7 +82,7 @@ static void by_route_many(const struct route_tables *tables, const struct route_
         for (size_t i = 0; i < count; i++) {
             struct henge_endpoint owner;
             const bool is_found =
-                CALL(view_endpoint)(view, first_up(&routes[i]), &owner) == HENGE_OK;
+                CALL(view_endpoint)(view, route_first_slot_up(&routes[i]), &owner) == HENGE_OK;
             addresses_out[i] = is_found ? owner.address : no_address;
         }
     }
@@ -133,6 +124,19 @@ static void by_nearby_many(const struct route_tables *tables, const struct route
     locate_many(tables, keys, REPLICAS | HENGE_LOCATE_NEARBY, addresses_out);
 }
 
+static void by_locate_keys(const struct route_tables *tables, const struct route_key *keys,
+                           struct henge_address *addresses_out) {
+    static struct henge_endpoint owners[ROUTE_BATCH_MAX];
+    const size_t count = tables->batch;
+    const struct henge_view *view = begin(tables);
+    if (CALL(view_locate_keys)(view, &keys->described, count, REPLICAS, owners, NULL) == HENGE_OK) {
+        for (size_t i = 0; i < count; i++) {
+            addresses_out[i] = owners[i].address;
+        }
+    }
+    end(tables);
+}
+
 #ifndef ROUTE_LOADED
 static void by_member(const struct route_tables *tables, const struct route_key *key,
                       struct henge_address *address_out) {
@@ -141,7 +145,7 @@ static void by_member(const struct route_tables *tables, const struct route_key 
     const struct henge_view *view = begin(tables);
     const bool is_found =
         henge_view_route(view, hash_of(tables, key), REPLICAS, &route) == HENGE_OK &&
-        henge_members_by_slot(view, first_up(&route), &owner) == HENGE_OK;
+        henge_members_by_slot(view, route_first_slot_up(&route), &owner) == HENGE_OK;
     end(tables);
     *address_out = is_found ? owner.address : no_address;
 }
@@ -215,7 +219,24 @@ static void by_locate_all_many(const struct route_tables *tables, const struct r
     end(tables);
 }
 
-enum { FIRST_UP_BATCHED = METHOD_FIRST_UP | METHOD_BATCHED };
+static void by_locate_all_keys(const struct route_tables *tables, const struct route_key *keys,
+                               struct henge_address *addresses_out) {
+    static struct henge_owners found[ROUTE_BATCH_MAX];
+    const size_t count = tables->batch;
+    const struct henge_view *view = begin(tables);
+    if (CALL(view_locate_all_keys)(view, &keys->described, count, REPLICAS, found, NULL) ==
+        HENGE_OK) {
+        for (size_t i = 0; i < count; i++) {
+            route_first_up(&found[i], &addresses_out[i]);
+        }
+    }
+    end(tables);
+}
+
+enum {
+    FIRST_UP_BATCHED = METHOD_FIRST_UP | METHOD_BATCHED,
+    KEYS_BATCHED = FIRST_UP_BATCHED | METHOD_NEEDS_KEYS | METHOD_DESCRIBED
+};
 
 const struct route_method METHODS[] = {
 #ifndef ROUTE_LOADED
@@ -225,10 +246,15 @@ const struct route_method METHODS[] = {
     {"locate", by_locate, METHOD_FIRST_UP, "native live maglev"},
     {"route_many + endpoint", by_route_many, FIRST_UP_BATCHED, "locate_many"},
     {"locate_many", by_locate_many, FIRST_UP_BATCHED, "native live maglev in batches"},
+    {"locate_keys", by_locate_keys, KEYS_BATCHED | METHOD_SMALL_RINGS,
+     "native live maglev in batches"},
+    {"locate_keys, 4 to 32 bytes", by_locate_keys, KEYS_BATCHED | METHOD_VARIED,
+     "native live maglev in batches, 4 to 32 bytes"},
     {"nearby", by_nearby, 0, "locate"},
     {"nearby in batches", by_nearby_many, METHOD_BATCHED, "locate_many"},
     {"route + 3 endpoints", by_endpoints, METHOD_FIRST_UP, NULL},
     {"route_many + 3 endpoints", by_endpoints_many, FIRST_UP_BATCHED, NULL},
     {"locate_all", by_locate_all, METHOD_FIRST_UP, "native 3 of maglev"},
     {"locate_all_many", by_locate_all_many, FIRST_UP_BATCHED, "native 3 of maglev in batches"},
+    {"locate_all_keys", by_locate_all_keys, KEYS_BATCHED, "native 3 of maglev in batches"},
     {0}};

@@ -33,6 +33,8 @@ static bool load(struct route_library *library, const char *path) {
                 dlerror());
         return false;
     }
+    (void)FIND(view_locate_keys);
+    (void)FIND(view_locate_all_keys);
     return true;
 }
 

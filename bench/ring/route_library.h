@@ -18,9 +18,11 @@ struct route_library {
     __typeof__(henge_view_locate_many) *view_locate_many;
     __typeof__(henge_view_route) *view_route;
     __typeof__(henge_view_route_many) *view_route_many;
-    /* NULL before 0.7.0. */
     __typeof__(henge_view_locate_all) *view_locate_all;
     __typeof__(henge_view_locate_all_many) *view_locate_all_many;
+    /* NULL in 0.7.0. */
+    __typeof__(henge_view_locate_keys) *view_locate_keys;
+    __typeof__(henge_view_locate_all_keys) *view_locate_all_keys;
 };
 
 /* Loads the library at `path`, and gives its follower the reader's view. Prints the reason and

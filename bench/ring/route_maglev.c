@@ -2,47 +2,17 @@
  *
  * It is compiled twice: with the library's flags, and with ROUTE_NATIVE as an application that
  * cares only for speed would compile it (bench/CMakeLists.txt). */
-#include "bench/ring/route_methods.h"
-#include <stdatomic.h>
+#include "bench/ring/route_maglev.h"
 
 #ifdef ROUTE_NATIVE
 #define METHODS route_native_maglev_methods
 #define PREFIX "native "
+#define SMALL_RINGS METHOD_SMALL_RINGS
 #else
 #define METHODS route_maglev_methods
 #define PREFIX ""
+#define SMALL_RINGS 0
 #endif
-
-static bool is_up(const struct route_tables *tables, uint32_t member) {
-    return atomic_load_explicit(&tables->is_up[member], memory_order_relaxed);
-}
-
-static uint32_t maglev_later_owner(const struct route_tables *tables, size_t entry) {
-    uint32_t owners[ROUTE_REPLICAS];
-    const size_t count = maglev_owners(&tables->peers, entry, owners);
-    for (size_t i = 1; i < count; i++) {
-        if (is_up(tables, owners[i])) {
-            return owners[i];
-        }
-    }
-    return HENGE_NO_SLOT;
-}
-
-/* The work of henge_view_locate. It also copies field by field, to allow store forwarding. */
-static inline void maglev_endpoint(const struct route_tables *tables, uint64_t hash,
-                                   struct henge_endpoint *endpoint_out) {
-    static const struct henge_endpoint none;
-    const size_t entry = maglev_entry(&tables->peers, hash);
-    uint32_t member = tables->peers.maglev[entry];
-    const struct henge_endpoint *found = &tables->endpoints[member];
-    if (__builtin_expect(!is_up(tables, member), 0)) {
-        member = maglev_later_owner(tables, entry);
-        found = member != HENGE_NO_SLOT ? &tables->endpoints[member] : &none;
-    }
-    endpoint_out->id = found->id;
-    endpoint_out->address = found->address;
-    endpoint_out->slot = member;
-}
 
 /* Not inlined, like a library's function. */
 __attribute__((noinline)) static void maglev_locate(const struct route_tables *tables,
@@ -70,6 +40,26 @@ static void by_live_maglev_many(const struct route_tables *tables, const struct 
     const struct henge_view *view;
     henge_reader_begin(tables->reader, &view);
     maglev_hash_batch(tables, keys, hashes);
+    for (size_t i = 0; i < count; i++) {
+        maglev_endpoint(tables, hashes[i], &owners[i]);
+    }
+    henge_reader_end(tables->reader);
+    for (size_t i = 0; i < count; i++) {
+        addresses_out[i] = owners[i].address;
+    }
+}
+
+static void by_live_maglev_varied(const struct route_tables *tables, const struct route_key *keys,
+                                  struct henge_address *addresses_out) {
+    static uint64_t hashes[ROUTE_BATCH_MAX];
+    static struct henge_endpoint owners[ROUTE_BATCH_MAX];
+    const size_t count = tables->batch;
+    const struct henge_view *view;
+    henge_reader_begin(tables->reader, &view);
+    for (size_t i = 0; i < count; i++) {
+        hashes[i] = henge_ring_hash(keys[i].described.bytes, keys[i].described.size);
+        __builtin_prefetch(&tables->peers.maglev[maglev_entry(&tables->peers, hashes[i])]);
+    }
     for (size_t i = 0; i < count; i++) {
         maglev_endpoint(tables, hashes[i], &owners[i]);
     }
@@ -138,8 +128,10 @@ static void by_replicas_many(const struct route_tables *tables, const struct rou
 }
 
 const struct route_method METHODS[] = {
-    {PREFIX "live maglev", by_live_maglev, 0, NULL},
-    {PREFIX "live maglev in batches", by_live_maglev_many, METHOD_BATCHED, NULL},
+    {PREFIX "live maglev", by_live_maglev, SMALL_RINGS, NULL},
+    {PREFIX "live maglev in batches", by_live_maglev_many, METHOD_BATCHED | SMALL_RINGS, NULL},
+    {PREFIX "live maglev in batches, 4 to 32 bytes", by_live_maglev_varied,
+     METHOD_BATCHED | METHOD_DESCRIBED | METHOD_VARIED, NULL},
     {PREFIX "3 of maglev", by_replicas, 0, NULL},
     {PREFIX "3 of maglev in batches", by_replicas_many, METHOD_BATCHED, NULL},
     {0}};

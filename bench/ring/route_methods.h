@@ -10,7 +10,10 @@
 enum { ROUTE_BATCH_MAX = 256 };
 
 struct route_key {
-    uint64_t words[2];
+    union {
+        uint64_t words[2];
+        struct henge_key described; /* for METHOD_DESCRIBED */
+    };
 };
 
 struct route_tables {
@@ -27,8 +30,12 @@ struct route_tables {
 
 enum route_method_flags {
     METHOD_BATCHED = 1 << 0,
-    METHOD_FIRST_UP = 1 << 1, /* returns the address of the first of henge's owners that is up */
-    METHOD_NEEDS_KETAMA = 1 << 2
+    METHOD_FIRST_UP = 1 << 1,   /* returns the address of the first of henge's owners that is up */
+    METHOD_NEEDS_KEYS = 1 << 2, /* the batches of keys, which 0.7.0 lacks */
+    METHOD_NEEDS_KETAMA = 1 << 3,
+    METHOD_DESCRIBED = 1 << 4,  /* takes each key as a pointer and a size */
+    METHOD_VARIED = 1 << 5,     /* the sizes are from 4 to 32 bytes */
+    METHOD_SMALL_RINGS = 1 << 6 /* is also timed with 10 and 100 members */
 };
 
 struct route_method {
@@ -44,6 +51,8 @@ struct route_method {
 extern const struct route_method route_node_methods[], route_library_methods[];
 /* route_maglev.c: with the library's compiler flags, and compiled for the processor. */
 extern const struct route_method route_maglev_methods[], route_native_maglev_methods[];
+/* route_tuned.c and route_inline.c, which are also compiled for the processor. */
+extern const struct route_method route_tuned_maglev_methods[], route_inline_methods[];
 /* route_bare.c: algorithms that find a single owner, and know nothing of liveness. */
 extern const struct route_method route_bare_methods[];
 
@@ -57,6 +66,15 @@ static inline void maglev_hash_batch(const struct route_tables *tables,
         hashes_out[i] = route_hash(&keys[i]);
         __builtin_prefetch(&tables->peers.maglev[maglev_entry(&tables->peers, hashes_out[i])]);
     }
+}
+
+static inline uint32_t route_first_slot_up(const struct henge_route *route) {
+    for (uint32_t i = 0; i < route->owners_count; i++) {
+        if ((route->owners[i].flags & HENGE_OWNER_UP) != 0) {
+            return route->owners[i].slot;
+        }
+    }
+    return HENGE_NO_SLOT;
 }
 
 /* The result of a method that finds all owners, after it has written them all to memory. */
