@@ -35,14 +35,14 @@ static bool print_owners(const struct henge_view *view) {
     const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
         const uint64_t hash = henge_ring_hash(keys[i], strlen(keys[i]));
-        struct henge_route route;
-        if (henge_view_route(view, hash, REPLICAS, &route) != HENGE_OK) {
+        struct henge_owners found;
+        if (henge_view_locate_all(view, hash, REPLICAS, &found) != HENGE_OK) {
             fprintf(stderr, "cluster: %s has too few owners\n", keys[i]);
             return false;
         }
         printf("%-10s is owned by", keys[i]);
-        for (uint32_t rank = 0; rank < route.owners_count; rank++) {
-            printf(" %s", henge_ring_name(ring, route.owners[rank].slot));
+        for (uint32_t rank = 0; rank < found.owners_count; rank++) {
+            printf(" %s", henge_ring_name(ring, found.owners[rank].endpoint.slot));
         }
         printf("\n");
     }

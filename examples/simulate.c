@@ -214,12 +214,12 @@ static void live(void) {
 /* Returns whether every current owner has this version of the record or a newer one. */
 static bool is_there(const struct henge_view *view, const struct record *record) {
     const uint64_t hash = henge_ring_hash(&record->key, sizeof(record->key));
-    struct henge_route route;
+    struct henge_owners found;
     struct henge_member owner;
-    require(henge_view_route(view, hash, COPIES, &route), "route");
-    bool is_there = route.owners_count == COPIES;
-    for (uint32_t i = 0; i < route.owners_count; i++) {
-        require(henge_members_by_slot(view, route.owners[i].slot, &owner), "owner");
+    require(henge_view_locate_all(view, hash, COPIES, &found), "owners");
+    bool is_there = found.owners_count == COPIES;
+    for (uint32_t i = 0; i < found.owners_count; i++) {
+        require(henge_members_by_slot(view, found.owners[i].endpoint.slot, &owner), "owner");
         const struct replica *replica = &sim.replicas[owner.name[1] - '0'];
         is_there &= replica->versions[record->key] >= record->version;
     }

@@ -25,9 +25,9 @@ struct worker {
 };
 
 /* Finds the first of a key's owners that is up. A router would send its request there. */
-static enum outcome outcome_of(const struct henge_route *route) {
-    for (uint32_t i = 0; i < route->owners_count; i++) {
-        if ((route->owners[i].flags & HENGE_OWNER_UP) != 0) {
+static enum outcome outcome_of(const struct henge_owners *found) {
+    for (uint32_t i = 0; i < found->owners_count; i++) {
+        if ((found->owners[i].flags & HENGE_OWNER_UP) != 0) {
             return i == 0 ? FIRST_OWNER : OTHER_OWNER;
         }
     }
@@ -36,20 +36,22 @@ static enum outcome outcome_of(const struct henge_route *route) {
 
 /* Routes a batch of consecutive keys. This never waits for henge's threads. */
 static void route_batch(struct worker *worker, uint64_t first_key) {
-    uint64_t hashes[BATCH];
+    uint64_t numbers[BATCH];
+    struct henge_key keys[BATCH];
     for (uint64_t i = 0; i < BATCH; i++) {
-        const uint64_t key = first_key + i;
-        hashes[i] = henge_ring_hash(&key, sizeof(key));
+        numbers[i] = first_key + i;
+        keys[i] = (struct henge_key){&numbers[i], sizeof(numbers[i])};
     }
 
     const struct henge_view *view;
-    struct henge_route routes[BATCH];
+    struct henge_owners found[BATCH];
     henge_reader_begin(worker->reader, &view);
-    const enum henge_status status = henge_view_route_many(view, hashes, BATCH, REPLICAS, routes);
+    const enum henge_status status =
+        henge_view_locate_all_keys(view, keys, BATCH, REPLICAS, found, NULL);
     henge_reader_end(worker->reader);
 
     for (int i = 0; i < BATCH; i++) {
-        const enum outcome outcome = status == HENGE_OK ? outcome_of(&routes[i]) : NO_OWNER;
+        const enum outcome outcome = status == HENGE_OK ? outcome_of(&found[i]) : NO_OWNER;
         atomic_fetch_add_explicit(&worker->lookups[outcome], 1, memory_order_relaxed);
     }
 }

@@ -29,10 +29,10 @@ struct votes {
 
 /* An incomplete copy cannot vouch for the data, so it has no vote in the current ring. In the next
  * ring, it only has to confirm that this ring has not become current yet. */
-static void add_vote(struct votes *votes, const struct henge_route *route, uint32_t slot,
+static void add_vote(struct votes *votes, const struct henge_owners *route, uint32_t slot,
                      bool is_complete) {
     for (uint32_t i = 0; i < route->owners_count; i++) {
-        if (route->owners[i].slot == slot) {
+        if (route->owners[i].endpoint.slot == slot) {
             votes->current += is_complete;
             votes->next += (route->owners[i].flags & HENGE_OWNER_LEAVING) == 0;
             return;
@@ -50,10 +50,10 @@ static bool is_quorum(struct votes votes) {
 struct operation {
     struct worker *worker;
     uint64_t deadline_ns;
-    struct record record;     /* to find or to store */
-    struct buffer *space;     /* holds the record that was found */
-    bool is_on_quorum;        /* the record that was found */
-    struct henge_route route; /* of the current round */
+    struct record record;      /* to find or to store */
+    struct buffer *space;      /* holds the record that was found */
+    bool is_on_quorum;         /* the record that was found */
+    struct henge_owners route; /* of the current round */
 };
 
 static struct operation start_operation(struct worker *worker, struct slice key,
@@ -73,8 +73,8 @@ static struct round ask_owners(struct operation *operation, enum request_kind ki
     henge_reader_begin(worker->reader, &view);
     const struct request request = {
         .kind = kind, .rings = henge_view_rings_fingerprint(view, NULL), .span = {hash, hash}};
-    if (henge_view_route(view, hash, REPLICAS, &operation->route) != HENGE_OK) {
-        operation->route = (struct henge_route){0}; /* the ring is empty */
+    if (henge_view_locate_all(view, hash, REPLICAS, &operation->route) != HENGE_OK) {
+        operation->route = (struct henge_owners){0}; /* the ring is empty */
     }
     henge_reader_end(worker->reader);
 

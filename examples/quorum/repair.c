@@ -17,7 +17,7 @@
 /* The tombstones of one page, which every owner has confirmed. */
 struct purge {
     struct purge *next;
-    struct henge_route route;
+    struct henge_owners route;
     struct request request;
     struct buffer tombstones;
 };
@@ -80,14 +80,14 @@ static void purge_tombstones(struct worker *worker, struct purge *list) {
     }
 }
 
-static void pull_from_owners(struct worker *worker, const struct henge_route *route, uint32_t self,
+static void pull_from_owners(struct worker *worker, const struct henge_owners *route, uint32_t self,
                              const struct request *page) {
     for (uint32_t i = 0; i < route->owners_count; i++) {
-        const struct henge_route_owner owner = route->owners[i];
+        const struct henge_owner owner = route->owners[i];
         const bool is_reachable =
             (owner.flags & (HENGE_OWNER_UP | HENGE_OWNER_UNREACHABLE)) == HENGE_OWNER_UP;
-        struct pull pull = {.slot = owner.slot, .request = *page};
-        bool has_more = owner.slot != self && is_reachable;
+        struct pull pull = {.slot = owner.endpoint.slot, .request = *page};
+        bool has_more = owner.endpoint.slot != self && is_reachable;
         while (has_more) {
             has_more = rpc_pull_page(worker, &pull) == PULL_MORE;
         }
@@ -112,7 +112,7 @@ static struct span rest_of_range(const struct henge_view *view, uint64_t first) 
 static uint64_t repair_page(struct worker *worker, uint64_t first, struct purge **purges) {
     const struct store *store = worker->store;
     const struct henge_view *view;
-    struct henge_route route;
+    struct henge_owners route;
 
     henge_reader_begin(worker->reader, &view);
     struct request page = {.kind = REPAIR,
@@ -120,7 +120,7 @@ static uint64_t repair_page(struct worker *worker, uint64_t first, struct purge 
                            .span = rest_of_range(view, first)};
     /* The other ranges are either not this member's, or the mover is fetching them. */
     if (!henge_transfers_view_has(store->transfers, view, first - 1, page.span.last) ||
-        henge_view_route(view, first, REPLICAS, &route) != HENGE_OK) {
+        henge_view_locate_all(view, first, REPLICAS, &route) != HENGE_OK) {
         henge_reader_end(worker->reader);
         return page.span.last;
     }
@@ -129,7 +129,7 @@ static uint64_t repair_page(struct worker *worker, uint64_t first, struct purge 
     henge_reader_end(worker->reader);
 
     page.span.last = disk_read_page(&store->disk, page.span, &worker->scratch);
-    if (route.owners[0].slot == self) {
+    if (route.owners[0].endpoint.slot == self) {
         confirm_tombstones(worker, (struct purge){.route = route, .request = page}, purges);
     }
     pull_from_owners(worker, &route, self, &page);

@@ -55,14 +55,11 @@ struct round rpc_ask(struct worker *worker, uint32_t slot, const struct request 
     return round;
 }
 
-struct round rpc_ask_owners(struct worker *worker, const struct henge_route *route,
+struct round rpc_ask_owners(struct worker *worker, const struct henge_owners *route,
                             const struct request *request, struct slice records) {
     struct round round = start_round(worker);
-    for (uint32_t i = 0; i < route->owners_count; i++) {
-        send_request(&round, route->owners[i].slot, request, records);
-    }
-    for (uint32_t i = 0; i < route->pending_count; i++) {
-        send_request(&round, route->pending[i].slot, request, records);
+    for (uint32_t i = 0; i < route->owners_count + route->pending_count; i++) {
+        send_request(&round, route->owners[i].endpoint.slot, request, records);
     }
     return round;
 }

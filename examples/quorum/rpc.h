@@ -50,7 +50,7 @@ uint64_t monotonic_ns(void);
 struct round rpc_ask(struct worker *worker, uint32_t slot, const struct request *request);
 
 /* Starts a round with a request to every owner and pending owner of a route. */
-struct round rpc_ask_owners(struct worker *worker, const struct henge_route *route,
+struct round rpc_ask_owners(struct worker *worker, const struct henge_owners *route,
                             const struct request *request, struct slice records);
 
 /* Waits for the next member to reply. Returns false once all of the others have rejected the
