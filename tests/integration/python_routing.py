@@ -44,8 +44,13 @@ class Cluster(unittest.TestCase):
     def check_lookups(self, source):
         hashes = [henge.key_hash(key) for key in KEYS]
         expected = source.locate_many(KEYS, 2)
+        routes = source.route_hashes(hashes, 2)
         self.assertEqual(source.locate_hashes(hashes, 2), expected)
-        self.assertEqual(source.route_hashes(hashes, 2), source.route_many(KEYS, 2))
+        odd_keys = ["", "\0", "é" * 9, b"\xff" * 300] + [f"ключ{i}" for i in range(40)]
+        odd_hashes = [henge.key_hash(key) for key in odd_keys]
+        odd_routes = source.route_hashes(odd_hashes, 1)
+        self.assertRaises((TypeError, ctypes.ArgumentError), source.locate_many, ["k", 17], 2)
+        self.assertRaisesRegex(henge.Error, "1 to 8", source.route_many, ["k"], 9)
         self.assertEqual([source.owners_of_hash(h, 1)[0].name for h in hashes], servers(self.a))
         for bad in (-1, 1 << 64):
             self.assertRaisesRegex(henge.Error, "hash", source.locate_hash, bad, 2)
@@ -55,6 +60,18 @@ class Cluster(unittest.TestCase):
         with mock.patch.object(source, "_with_view", side_effect=AssertionError("the slow path")):
             self.assertEqual([source.locate(key, 2) for key in KEYS], expected)
             self.assertEqual([source.locate_hash(h, 2) for h in hashes], expected)
+            self.assertEqual(source.locate_many(iter(KEYS), 2), expected)
+            self.assertEqual(source.route_many(KEYS, 2), routes)
+            for first in (0, 4):  # with and without bytes among the strings
+                self.assertEqual(source.route_many(odd_keys[first:], 1), odd_routes[first:])
+                self.assertEqual(source.locate_many(odd_keys[first:], 1),
+                                 [route[0].endpoint for route in odd_routes[first:]])
+
+    def check_keys_that_misstate_their_size(self, source):
+        class Inflated(str):
+            def __len__(self):
+                return 1 << 30
+        self.assertEqual(source.locate_many([Inflated("k")], 2), [source.locate("k", 2)])
 
     def check_nearby(self, source):
         """The source is in the zone of b."""
@@ -84,6 +101,7 @@ class Members(Cluster):
     def test_lookups(self):
         self.assertEqual(henge.key_hash(""), 0x2D06800538D394C2)
         self.check_lookups(self.a)
+        self.check_keys_that_misstate_their_size(self.a)
         self.check_close_within_a_lookup(self.a)
 
     def test_nearby(self):
@@ -97,6 +115,8 @@ class Members(Cluster):
         member = self.open("b", self.a).member("b")
         until(lambda: self.a.locate(key, 1) == ("b", member.address, member.generation))
         self.assertEqual(len(self.a._endpoints), 2)
+        self.assertEqual({owner.endpoint for owner in self.a._owners.values()},
+                         {None, *self.a._endpoints.values()})
 
     def test_a_child_cannot_route_even_without_pythons_fork_hooks(self):
         for fork in (os.fork, ctypes.PyDLL(None).fork):

@@ -189,7 +189,8 @@ class Node(Lookups):
     """
 
     def __init__(self, preset="lan", join_timeout=5.0, **settings):
-        Lookups.__init__(self, _henge.henge_reader_locate_key, _henge.henge_reader_locate_hash)
+        Lookups.__init__(self, _henge.henge_reader_locate_key, _henge.henge_reader_locate_hash,
+                         _henge.henge_reader_locate_keys)
         reason = ctypes.create_string_buffer(REASON_BYTES)
         config = self._config = _config(preset, settings)
         self._node = c_void_p()

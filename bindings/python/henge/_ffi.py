@@ -17,6 +17,7 @@ RING_STATES = ("joining", "active", "draining")
 HEALTH_STATES = ("healthy", "slow", "failing")
 OWNERS_MAX = 8
 OWNER_UP = 1
+ID_UP, ID_PENDING = 1, 2
 
 
 class _Address(ctypes.Structure):
@@ -149,8 +150,10 @@ _HOLDING_GIL: dict[str, tuple[Any, ...]] = {
     # Declaring the arguments would double the cost of these, so their callers check them.
     "henge_reader_locate_key": (c_uint64,),
     "henge_reader_locate_hash": (c_uint64,),
+    "henge_reader_locate_keys": (c_uint32,),
     "henge_follower_locate_key": (c_uint64,),
     "henge_follower_locate_hash": (c_uint64,),
+    "henge_follower_locate_keys": (c_uint32,),
 }
 
 

@@ -30,7 +30,8 @@ class Follower(Lookups):
 
     def __init__(self, path: Union[str, "os.PathLike[str]"], *, timeout: float = 5.0,
                  interval: float = 0.005, max_age: float = 60.0) -> None:
-        super().__init__(_henge.henge_follower_locate_key, _henge.henge_follower_locate_hash)
+        super().__init__(_henge.henge_follower_locate_key, _henge.henge_follower_locate_hash,
+                         _henge.henge_follower_locate_keys)
         if not (timeout >= 0 and interval >= 0 and max_age >= 0):
             raise Error("timeout, interval and max_age must not be negative")
         encoded = os.fsencode(path)

@@ -1,20 +1,22 @@
 """The lookups that a Node and a Follower have in common.
 
 A call into C costs more than a lookup, and converting a member's strings costs far more. So
-locate() makes a single call (henge/ffi.h), and finds the Endpoint for its result in a cache. It
-takes no lock, because that call holds the GIL. In any unusual case the call returns 0, and the
-general path then finds the result or raises the error.
+locate() and the batches of keys make a single call (henge/ffi.h), and find the objects for its
+results in a cache. They take no lock, because that call holds the GIL. In any unusual case the call
+returns 0, and the general path then finds the result or raises the error.
 """
 import ctypes
 import sysconfig
-from collections.abc import Callable, Iterable
+from array import array
+from collections.abc import Callable, Iterable, Sequence
 from ctypes import byref, c_char_p, c_uint16, c_uint64, c_void_p
+from itertools import islice
 from time import monotonic
-from typing import Optional, TypeVar, Union
+from typing import Any, Optional, TypeVar, Union
 
-from ._ffi import (EMPTY, HEALTH_STATES, OK, OWNER_UP, OWNERS_MAX, RING_STATES, STATUSES, _address,
-                   _c_string, _Endpoint, _henge, _Member, _require, _Route, _RoutePending, _text,
-                   _unsigned)
+from ._ffi import (EMPTY, HEALTH_STATES, ID_PENDING, ID_UP, OK, OWNER_UP, OWNERS_MAX, RING_STATES,
+                   STATUSES, _address, _c_string, _Endpoint, _henge, _Member, _require, _Route,
+                   _RoutePending, _text, _unsigned)
 from ._types import Endpoint, Error, Health, Member, Owner, RingMember
 
 Key = Union[str, bytes]
@@ -22,6 +24,7 @@ T = TypeVar("T")
 
 HASH_MAX = (1 << 64) - 1
 LOCATE_NEARBY = 1 << 30
+PACKED_BYTES_MAX = (1 << 31) - 1  # ctypes passes a number as an int
 HAS_GIL = not sysconfig.get_config_var("Py_GIL_DISABLED")
 
 
@@ -31,11 +34,38 @@ def key_hash(key: Key) -> int:
     return _henge.henge_ring_hash(data, len(data))
 
 
-def _hashes_of(keys: Iterable[Key]) -> Iterable[int]:
+def _list_of(keys: Iterable[Key]) -> list[Key]:
     if isinstance(keys, (str, bytes)):
         raise TypeError("expected a list of keys, not a single key")
-    encoded = [key.encode() if isinstance(key, str) else key for key in keys]
+    return list(keys)
+
+
+def _encoded(keys: list[Key]) -> list[bytes]:
+    return [key.encode() if isinstance(key, str) else key for key in keys]
+
+
+def _hashes_of(keys: list[Key]) -> Iterable[int]:
+    encoded = _encoded(keys)
     return map(_henge.henge_ring_hash, encoded, map(len, encoded))
+
+
+def _packed(keys: list[Any]) -> tuple[bytes, bytes]:
+    """The keys one after another, and their sizes. Encoding strings together is much faster."""
+    try:
+        text = "".join(keys)
+        if text.isascii():
+            return text.encode(), array("I", [*map(len, keys)]).tobytes()
+    except TypeError:
+        pass  # some are bytes
+    encoded = _encoded(keys)
+    return b"".join(encoded), array("I", [*map(len, encoded)]).tobytes()
+
+
+def _owners_by_id(endpoint_id: int, endpoint: Optional[Endpoint]) -> dict[int, Owner]:
+    """What a batch of all owners may return for this endpoint."""
+    base = endpoint_id & ~(ID_UP | ID_PENDING)
+    return {base | up | pending: Owner(endpoint, bool(up), bool(pending))
+            for up in (0, ID_UP) for pending in (0, ID_PENDING)}
 
 
 def _batch(hashes: Iterable[int], replicas: int) -> "ctypes.Array[c_uint64]":
@@ -74,13 +104,16 @@ def _ring_member(found: _Member) -> RingMember:
 
 
 class Lookups:
-    def __init__(self, locate_key: Callable[..., int], locate_hash: Callable[..., int]) -> None:
+    def __init__(self, locate_key: Callable[..., int], locate_hash: Callable[..., int],
+                 locate_keys: Callable[..., int]) -> None:
         self._locate_key, self._locate_hash = locate_key, locate_hash
+        self._locate_keys = locate_keys
         # The reader or follower for locate(), or NULL. ctypes reads the value during the call, so
         # change it in place: another thread may already have loaded this object.
         self._shortcut = c_void_p()
         self._due = 0.0  # when a follower next needs a refresh; 0 for a node
         self._endpoints: dict[int, Endpoint] = {}  # by ID
+        self._owners = _owners_by_id(0, None)  # by ID with flags
         self._cached_ids: dict[int, int] = {}  # by slot, which bounds the cache
 
     def _with_view(self, function: Callable[[c_void_p], T]) -> T:
@@ -93,10 +126,30 @@ class Lookups:
             found = _Member()
             _require(_henge.henge_members_by_slot(view, raw.slot, byref(found)))
             endpoint = Endpoint(_text(found.name), _address(found.address), found.generation)
-            self._endpoints.pop(self._cached_ids.get(raw.slot, 0), None)
+            self._forget(self._cached_ids.get(raw.slot, 0))
             self._cached_ids[raw.slot] = raw.id
             self._endpoints[raw.id] = endpoint
+            self._owners.update(_owners_by_id(raw.id, endpoint))
         return endpoint
+
+    def _forget(self, endpoint_id: int) -> None:
+        if self._endpoints.pop(endpoint_id, None) is not None:
+            for flagged_id in _owners_by_id(endpoint_id, None):
+                self._owners.pop(flagged_id, None)
+
+    def _ids_of(self, keys: list[Key], replicas: int, flags: int,
+                counts_out: "Optional[ctypes.Array[ctypes.c_char]]") -> Sequence[int]:
+        """The results of a batch in a single call. There are none if it needs the general path."""
+        if not (type(replicas) is int and 0 < replicas <= OWNERS_MAX
+                and (not self._due or monotonic() < self._due)):
+            return ()
+        packed, sizes = _packed(keys)
+        if len(packed) > PACKED_BYTES_MAX:
+            return ()
+        ids = (c_uint64 * (len(keys) * (1 if counts_out is None else 2 * replicas)))()
+        written = self._locate_keys(self._shortcut, packed, len(packed), sizes, len(keys),
+                                    replicas | flags, ids, counts_out)
+        return memoryview(ids).cast("B").cast("Q")[:written]
 
     def locate(self, key: Key, replicas: int, nearby: bool = False) -> Optional[Endpoint]:
         """The first of a key's `replicas` owners that is up and serving, or None.
@@ -112,7 +165,7 @@ class Lookups:
                 self._shortcut, key, len(key), replicas | LOCATE_NEARBY if nearby else replicas))
             if found is not None:
                 return found
-        return self.locate_many([key], replicas, nearby)[0]
+        return self.locate_hashes(_hashes_of([key]), replicas, nearby)[0]
 
     def locate_hash(self, hashed: int, replicas: int, nearby: bool = False) -> Optional[Endpoint]:
         """Like locate(), for a 64-bit hash."""
@@ -127,7 +180,12 @@ class Lookups:
     def locate_many(self, keys: Iterable[Key], replicas: int,
                     nearby: bool = False) -> list[Optional[Endpoint]]:
         """Like locate() for each key, but all from the same view."""
-        return self.locate_hashes(_hashes_of(keys), replicas, nearby)
+        batch = _list_of(keys)
+        ids = self._ids_of(batch, replicas, LOCATE_NEARBY if nearby else 0, None)
+        found = [*map(self._endpoints.get, ids)]
+        if found and all(found):
+            return found
+        return self.locate_hashes(_hashes_of(batch), replicas, nearby)
 
     def locate_hashes(self, hashes: Iterable[int], replicas: int,
                       nearby: bool = False) -> list[Optional[Endpoint]]:
@@ -144,7 +202,16 @@ class Lookups:
 
     def route_many(self, keys: Iterable[Key], replicas: int) -> list[list[Owner]]:
         """Each key's owners in preference order, and then its pending ones. Send writes to all."""
-        return self.route_hashes(_hashes_of(keys), replicas)
+        batch = _list_of(keys)
+        counts = (ctypes.c_char * len(batch))()
+        ids = self._ids_of(batch, replicas, 0, counts)
+        found: list[Any] = [*map(self._owners.get, ids)]
+        if not found or not all(found):
+            return self.route_hashes(_hashes_of(batch), replicas)
+        owners, each = iter(found), counts.raw
+        if each.count(each[0]) == len(each):  # as is usual without pending owners
+            return [[*route] for route in zip(*[owners] * each[0])]
+        return [[*islice(owners, count)] for count in each]
 
     def route_hashes(self, hashes: Iterable[int], replicas: int) -> list[list[Owner]]:
         """Like route_many(), for 64-bit hashes."""
