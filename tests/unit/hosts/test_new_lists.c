@@ -1,5 +1,8 @@
 /* What nodes that have no reliable list of owners yet may claim and pass on (docs/majority.md), in
  * simulated time. CMakeLists.txt names the mutants that these cases catch. */
+#include "core/runtime/runtime_internal.h"
+#include "membership/membership_internal.h"
+#include "membership/owners/owners_internal.h"
 #include "tests/unit/hosts/operator.h"
 #include <criterion/criterion.h>
 
@@ -50,6 +53,12 @@ Test(new_lists, routers_that_started_first_give_a_minority_no_votes) {
     repeat(join_routers_to_minority, 8);
 }
 
+/* As if its seed ran 0.7.0, whose reply does not state its side. */
+static void forget_side_of_seed(int host) {
+    struct owners *owners = hosts[host].node->gossip->membership->owners;
+    own_side_inherit(&owners->side, owners->state, false);
+}
+
 /* Its seed suspects most owners, and dies before it has answered. */
 static void start_in_fault(void) {
     form(HOSTS(0, 13));
@@ -58,6 +67,7 @@ static void start_in_fault(void) {
         run(50);
     }
     start(HOST(14), 0);
+    forget_side_of_seed(14);
     crash(HOST(0));
     run(3 * SECOND);
     expect_majority_for(10 * SECOND, HOSTS(1, 13));
