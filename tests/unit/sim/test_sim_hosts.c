@@ -55,7 +55,7 @@ Test(sim_hosts, the_generation_is_kept_when_the_wall_clock_goes_back) {
     world_act(SIM_CLOCK_STEP, 3, -3600 * 1000, 0);
     restart(3, SECONDS(1), 0);
     world_run(SECONDS(1));
-    cr_assert_eq(generation(3), before + MARKS_ALL + 1);
+    cr_assert_eq(generation(3), before + 1);
     /* Without what was kept, only the wall clock is left; the others tell it better. */
     restart(3, SECONDS(1), SIM_RESTART_FORGETS);
     world_run(SECONDS(1));
@@ -178,7 +178,7 @@ Test(sim_hosts, a_stalled_node_is_asked_again) {
                  sim_look(world.sim, 0, 3)->record->payload_version);
     uint32_t before = sim_look(world.sim, 3, 3)->record->payload_version;
     world_run(SECONDS(2));
-    cr_assert_eq(sim_look(world.sim, 0, 3)->record->payload_version, before + 1);
+    cr_assert_eq(sim_look(world.sim, 0, 3)->record->payload_version, before + MARKS_ALL + 1);
 }
 
 Test(sim_hosts, two_clusters_become_one_by_a_join) {
