@@ -25,6 +25,7 @@ use sys::*;
 
 #[cfg(feature = "admin")]
 pub mod admin;
+mod batches;
 #[cfg(feature = "admin")]
 mod callback;
 mod config;

@@ -81,6 +81,40 @@ fn batches_agree_with_single_lookups() -> Result<(), Error> {
 }
 
 #[test]
+fn batches_of_any_size_list_pending_owners_and_survive_an_empty_ring() -> Result<(), Error> {
+    let router = open_with(Config::new(Preset::Local).set("weight", "0")?, "router", None)?;
+    let keys: Vec<_> = (0..70).map(|size| vec![size as u8; size]).collect();
+    let mut reader = router.reader()?;
+    let view = reader.section();
+    assert_eq!(view.locate_many(&keys, 3).filter(Option::is_none).count(), keys.len());
+    for found in view.locate_all_many(&keys, 3).chain([view.locate_all(b"key", 3)]) {
+        assert_eq!(found.current().chain(found.pending()).count(), 0);
+    }
+    assert!(view.route_many(&keys, 3).all(|route| route.owners().count() == 0));
+    drop(view);
+
+    let mut members: Vec<_> = (0..12).map(|i| RingMember::new(&format!("m{i}"))).collect();
+    members[0].ring_state = RingState::Draining;
+    router.install_ring(1, &members)?;
+    let view = reader.section();
+    let mut pending = 0;
+    for (count, replicas) in [(0, 3), (1, 3), (32, 1), (33, 8), (70, 3)] {
+        let batch = &keys[..count];
+        assert_eq!(view.locate_all_many(batch, replicas).count(), count);
+        for (found, route) in
+            view.locate_all_many(batch, replicas).zip(view.route_many(batch, replicas))
+        {
+            assert!(found.current().map(|(owner, _)| owner).eq(route.owners()));
+            assert!(found.pending().map(|(owner, _)| owner).eq(route.pending()));
+            assert_eq!(found.current().count(), replicas);
+            pending += found.pending().count();
+        }
+    }
+    assert!(pending > 0);
+    Ok(())
+}
+
+#[test]
 fn nearby_lookups_stay_in_the_zone() -> Result<(), Error> {
     let a = open_with(Config::new(Preset::Local).set("zone", "east")?, "a", None)?;
     let b = open_with(Config::new(Preset::Local).set("zone", "west")?, "b", Some(&a))?;
@@ -133,7 +167,9 @@ fn a_node_that_has_prepared_its_restart_does_not_leave() -> Result<(), Error> {
     let b = open("b", Some(&a))?;
     assert!(!b.prepare_restart(0)? && b.prepare_restart(60_000)?);
     drop(b);
-    let end = expect(&mut events, |event| [EventKind::MemberSuspected, EventKind::MemberLeft].contains(&event.kind));
+    let end = expect(&mut events, |event| {
+        [EventKind::MemberSuspected, EventKind::MemberLeft].contains(&event.kind)
+    });
     assert_eq!(end.kind, EventKind::MemberSuspected);
     Ok(())
 }
