@@ -93,6 +93,19 @@ static inline void firsts_in_points(const struct henge_ring *ring, const uint64_
     }
 }
 
+static void owner_many(const struct henge_ring *ring, const uint64_t *hashes, size_t count,
+                       uint16_t *slots_out) {
+    for (size_t at = 0; at < count; at += GROUP_HASHES) {
+        const size_t size = count - at < GROUP_HASHES ? count - at : GROUP_HASHES;
+        uint32_t slots[GROUP_HASHES];
+        firsts_in_cells(ring->cells, ring->cells_count, &hashes[at], size, slots);
+        UNROLLED for (size_t i = 0; i < size; i++) {
+            const bool is_found = __builtin_expect(slots[i] != SLOT_SEARCH_POINTS, 1);
+            slots_out[at + i] = (uint16_t)(is_found ? slots[i] : owner(ring, hashes[at + i]));
+        }
+    }
+}
+
 /* --- From slots to endpoints --- */
 
 /* An entry differs from an endpoint only in its last field. */

@@ -22,10 +22,6 @@ extern const struct ring_kernel kernel_sse2, kernel_avx2;
 extern const struct ring_kernel kernel_neon;
 #endif
 
-/* The prefetch distance, in lookups: enough to cover a last-level cache miss, and small enough for
- * the load buffers of any processor. */
-enum { PREFETCH_AHEAD = 12 };
-
 static inline const struct ring_cell *cell_of(const struct henge_ring *ring, uint64_t hash) {
     return &ring->cells[ring_cell_index(ring, hash)];
 }
@@ -74,19 +70,6 @@ route(const struct henge_ring *ring, uint64_t hash, uint32_t count, struct henge
 static enum henge_status route_three(const struct henge_ring *ring, uint64_t hash,
                                      struct henge_route *route_out) {
     return route(ring, hash, TABLE_OWNERS, route_out);
-}
-
-static void owner_many(const struct henge_ring *ring, const uint64_t *hashes, size_t count,
-                       uint16_t *slots_out) {
-    for (size_t i = 0; i < count && i < PREFETCH_AHEAD; i++) {
-        __builtin_prefetch(cell_of(ring, hashes[i]));
-    }
-    for (size_t i = 0; i < count; i++) {
-        if (i + PREFETCH_AHEAD < count) {
-            __builtin_prefetch(cell_of(ring, hashes[i + PREFETCH_AHEAD]));
-        }
-        slots_out[i] = (uint16_t)owner(ring, hashes[i]);
-    }
 }
 
 static inline bool find_owner(const struct henge_ring *ring, uint64_t hash, uint32_t *slot_out) {
