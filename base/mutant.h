@@ -137,6 +137,8 @@ enum mutant {
     MUTANT_UNKNOWN_IS_EMPTY,
     MUTANT_RESTART_FORGETS,
     MUTANT_REFETCHES_EVERYTHING,
+    MUTANT_STORE_CREATES_ITSELF,
+    MUTANT_STORES_MERGE_COMPLETE,
     /* One for each rule of has_quorum_writes; tests/unit/transfers/test_quorum_writes.c. */
     MUTANT_CLAIM_UNCHECKED,
     MUTANT_RETIRED_BEFORE_REFILL,

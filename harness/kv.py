@@ -167,9 +167,12 @@ class KvCluster:
             self.add(f"kv-{number}", f"zone-{number % 3}")
 
     def __enter__(self) -> "KvCluster":
+        # In gossip mode, only this first start may initialize the store.
+        founding = {} if self.settings.get("TOPOLOGY_STORE") else {
+            "HENGE_TOPOLOGY_INIT_MEMBERS": str(len(self.members))}
         try:
             for member in self.members:  # each joins the ones before it
-                member.spawn()
+                member.spawn(**founding)
                 member.read_address()
             for member in self.members:
                 member.connect()

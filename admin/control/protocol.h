@@ -36,6 +36,7 @@
  *     evict       name, [if_dead true]
  *     drain
  *     activate
+ *     init
  *     config                                  the settings in force, and where they came from
  *     reload                                  reads the settings again: henged/reload.h
  *     keys                                    the fingerprints of the keys

@@ -13,6 +13,7 @@
 #include "admin/requests/metrics_text.h"
 #include "admin/requests/node_changes.h"
 #include "admin/requests/stop_request.h"
+#include "admin/requests/transfers_init.h"
 #include "admin/requests/transfers_metric.h"
 #include "admin/requests/unreachable_metric.h"
 #include "admin/json/ring_load.h"
@@ -68,6 +69,7 @@ static const struct verb {
     {"load report", .read = read_load_report},
     {"broadcast", .read = broadcast_request, .acts = true},
     {"join", .change = change_join, .is_local = true}, /* a seed can name a program to run */
+    {"init", .change = transfers_init_command},
     {"leave", .change = change_leave, .is_applications = true},
     {"set-meta", .change = change_set_meta},
     {"set-weight", .change = change_set_weight},

@@ -362,8 +362,10 @@ static const struct setting settings[] = {
             "topology in`, if it starts with an empty data_dir. Set it on the members that have "
             "the store's URL if new members get the names of old ones, as in a StatefulSet."),
     NUMBER("topology.init_members", topology_init_members, 0, 65534, ALWAYS(0),
-           "Initializes the topology once this many members own keys. Set it to the size of a new "
-           "cluster; 0 waits for `henge topology init`."),
+           "Initializes a new topology, or a new store with transfers, once it has this many "
+           "members. Set it on all members to the number of servers that you start with, and "
+           "remove it afterwards, because that many empty servers would begin a second cluster. "
+           "0 waits for `henge topology init` or `henge init`."),
     TIME("topology.stall_ms", topology_stall_ms, 1, 0, 600000, ALWAYS(3000),
          "How long the application, its disk or a connection may make no progress before this "
          "member reports a fault and primaries move; at least 2000 applies. Raise it above the "

@@ -34,6 +34,8 @@
     NODE(NO_MAJORITY, no_majority, CRITICAL, UNSTABLE, MISROUTES, .hold_ms = ROUTINE_MS, \
          .is_certain = is_majority_dead) \
     NODE(ISOLATED, isolated, CRITICAL, UNREADY, UNSTABLE, MISROUTES) \
+    SERVICE(DATA_NOT_INITIALIZED, data_not_initialized, CRITICAL, BY_TRANSFERS, UNREADY, UNSTABLE, \
+            .log_after_ms = ROUTINE_MS) \
     SERVICE(HOLDERS_MISSING, holders_missing, CRITICAL, BY_TRANSFERS, .hold_ms = ROUTINE_MS) \
     NODE(MEMBERS_UNSUPPORTED, members_unsupported, CRITICAL) \
     NODE(MEMBER_TABLE_FULL, member_table_full, CRITICAL, MISROUTES) \

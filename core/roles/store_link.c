@@ -6,6 +6,7 @@
 #include "core/runtime/runtime_internal.h"
 #include "core/storage/ring_tally.h"
 #include "core/roles/role_loop.h"
+#include "core/roles/store_initialize.h"
 #include "core/roles/store_record.h"
 #include "core/events/subscriptions.h"
 #include "membership/wire/message.h"
@@ -246,6 +247,7 @@ static void await_data(const struct henge_node *node) {
 static bool report_conditions(struct henge_node *node) {
     static const enum condition_id ids[STORE_CONDITIONS] = {
         [STORE_HANDOFF_STALLED] = CONDITION_HANDOFF_STALLED,
+        [STORE_NOT_INITIALIZED] = CONDITION_DATA_NOT_INITIALIZED,
         [STORE_HOLDERS_MISSING] = CONDITION_HOLDERS_MISSING,
         [STORE_DISK_REFUSED] = CONDITION_DISK_REFUSED};
     bool has_memory = true;
@@ -305,6 +307,7 @@ static enum henge_status attach(struct henge_node *node, struct store_call *call
     link->index = index;
     link->replicas = call->replicas;
     link->tally = -1;
+    link->initialized = HENGE_NOT_FOUND;
     link->events = call->events;
     link->awaits_data = call->awaits_data;
     link->role_id = store_id_of(call->role, "");
@@ -370,7 +373,8 @@ static void take(const struct henge_node *node, struct store_link *link, struct 
     call->has_lost_changes = link->has_lost_changes;
     link->changes = link->datagrams = (struct store_notes){0};
     call->has_lost_majority = link->has_lost_majority;
-    link->has_lost_changes = link->has_lost_majority = false;
+    call->must_initialize = link->must_initialize;
+    link->has_lost_changes = link->has_lost_majority = link->must_initialize = false;
     atomic_store_explicit(&link->has_input, is_full, memory_order_relaxed);
 }
 
@@ -441,6 +445,11 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
     case STORE_GIVE:
         give(loop, node, call);
         return HENGE_OK;
+    case STORE_INITIALIZED:
+    case STORE_INITIALIZE_BEGIN:
+    case STORE_INITIALIZE_CHECK:
+    case STORE_INITIALIZE_END:
+        return store_initialize_call(node, call);
     case STORE_DETACH:
         if (call->marker == NULL) {
             (void)store_record_announce(node, call->link, "",

@@ -51,6 +51,7 @@ enum store_condition {
     STORE_HANDOFF_STALLED = 0,
     STORE_HOLDERS_MISSING,
     STORE_DISK_REFUSED,
+    STORE_NOT_INITIALIZED,
     STORE_CONDITIONS
 };
 
@@ -90,6 +91,8 @@ struct store_link {
     struct henge_condition_state conditions[STORE_CONDITIONS];
     uint8_t percent; /* see STORE_PROGRESS */
     char blocker[HENGE_NAME_BYTES];
+    bool must_initialize;          /* the store has yet to take that request */
+    enum henge_status initialized; /* its answer; HENGE_TIMEOUT until then */
 };
 
 enum store_operation {
@@ -100,7 +103,12 @@ enum store_operation {
     STORE_ANNOUNCE,
     STORE_AWAIT_DATA,
     STORE_CONDITION,
-    STORE_PROGRESS
+    STORE_PROGRESS,
+    STORE_INITIALIZED,
+    /* These have no link, and apply to all of them: see store_initialize.h. */
+    STORE_INITIALIZE_BEGIN,
+    STORE_INITIALIZE_CHECK,
+    STORE_INITIALIZE_END
 };
 
 /* The argument of CONTROL_STORE. */
@@ -117,7 +125,7 @@ struct store_call {
     struct store_rings rings[STORE_RINGS_MAX - 1];
     uint32_t rings_count;
     struct store_notes changes, datagrams;
-    bool has_lost_changes, has_lost_majority;
+    bool has_lost_changes, has_lost_majority, must_initialize;
     bool has_tentative_tokens; /* the node has yet to choose its ranges, so these rings lack them */
     struct store_unlisted *unlisted;
 
@@ -135,6 +143,8 @@ struct store_call {
     uint64_t arrived;   /* the fingerprint of a ring for which the store has all data, or 0 */
 
     bool awaits_data; /* AWAIT_DATA */
+
+    enum henge_status initialized; /* INITIALIZED */
 
     /* CONDITION: the texts are empty if it does not hold. */
     enum store_condition condition;

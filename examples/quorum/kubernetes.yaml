@@ -5,8 +5,12 @@
 #     kubectl create secret generic store --from-file=cluster.key
 #     kubectl create secret generic store-clients --from-literal=token=$(openssl rand -hex 32)
 #     kubectl apply -f examples/quorum/kubernetes.yaml
+#     kubectl exec store-0 -- henge wait --alive 5
+#     kubectl exec store-0 -- henge init
 #     kubectl exec store-0 -- henge wait --alive 5 --stable --ring-ready
 #
+# Run `henge init` only for a new store. Do not set HENGE_TOPOLOGY_INIT_MEMBERS instead, because pods
+# that have lost their volumes could then begin a second one.
 # Clients then use http://store:8000/KEY, with the header "Authorization: Bearer TOKEN".
 # README.md explains when a pod is ready, and how to update and scale the cluster.
 apiVersion: v1

@@ -111,19 +111,6 @@ static struct henge_node *open_node(const struct henge_config *config,
     return node;
 }
 
-/* An empty member that has not found its cluster would take itself for the only owner of all keys.
- * Any other must not wait, because its transfers have to see the evictions with which an operator
- * restores a lost majority. Returns false if a signal comes first. */
-static bool await_cluster(const struct store *store, const sigset_t *signals) {
-    const struct timespec interval = {.tv_nsec = 100L * 1000 * 1000};
-    while (disk_is_new(&store->disk) && !henge_node_has_majority(store->node)) {
-        if (sigtimedwait(signals, NULL, &interval) > 0) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* Serves until a signal arrives, which the mover also sends when the member has to leave. */
 static void serve(struct store *store, const sigset_t *signals) {
     struct worker workers[THREADS];
@@ -170,10 +157,8 @@ int main(int argc, char **argv) {
     disk_open(&store.disk, config.data_dir);
     struct henge_admin *admin = admin_open(&store, &config, &log);
 
-    if (await_cluster(&store, &signals)) {
-        store.listener = http_listen(&address);
-        serve(&store, &signals);
-    }
+    store.listener = http_listen(&address);
+    serve(&store, &signals);
 
     admin_close(admin);
     if (store.transfers != NULL) {

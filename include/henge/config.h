@@ -289,8 +289,8 @@ struct henge_config {
      * re-replicated. 0 means only on request, which is an out_after_ms of UINT32_MAX. */
     uint32_t topology_out_after_s;
     uint32_t topology_replicas; /* topology.replicas: 1..8 (3), fixed at initialization */
-    /* topology.init_members: 0..65534 (0). Initializes the topology once this many members own
-     * keys. 0 waits for `henge topology init`. */
+    /* topology.init_members: 0..65534 (0). Initializes the topology, or a store with transfers,
+     * once it has this many members. 0 waits for `henge topology init` or `henge init`. */
     uint32_t topology_init_members;
     uint32_t topology_reserved; /* 0 */
     /* topology.stall_ms: 0..600000 (3000). How long the application or its disk may make no

@@ -7,7 +7,8 @@
  *   every owner has fetched the range from this member.
  * - It never reports a range as complete while all of its holders are unreachable.
  *
- * Create the transfers after the node has joined and before it accepts writes. Then run this
+ * Create the transfers after the node has joined and before it accepts writes. A new store must
+ * also be initialized, once, on one of its members: see henge_transfers_initialize. Then run this
  * whenever henge_transfers_fd is readable, a fetch has arrived, or next_ns has come:
  *
  *     struct henge_transfer_event event;
@@ -178,6 +179,26 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_transfers_create(struct henge_node *node, const struct henge_transfers_options *options,
                        struct henge_transfers **transfers_out);
 
+/* Declares that the store is new. Empty members cannot tell a new cluster from a partition, so no
+ * range becomes complete until one of them is initialized, or meets a member that belongs to a
+ * store. The others follow by gossip, and data_dir remembers it. Keys that the members already
+ * store are kept. Call it on an operator's request, never at every start: a replaced machine would
+ * begin a second store. `henge init` and topology.init_members do the same, and members without a
+ * data_dir need none of the three.
+ *
+ * It takes effect with the next henge_transfers_poll. HENGE_REFUSED: this member, or one that it
+ * knows, belongs to a store, and nothing has changed. HENGE_BUSY: that is not known yet; poll, and
+ * call it again. O(members). [non-blocking] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_transfers_initialize(struct henge_transfers *transfers);
+
+/* Has all of the node's transfers call henge_transfers_initialize in their next poll, and waits for
+ * that. This is what `henge init` does. It succeeds if any of them does, and otherwise fails as
+ * they do. HENGE_NOT_FOUND: the node has no transfers. HENGE_TIMEOUT: some were not polled in time.
+ * HENGE_STOPPED. Any thread that does not poll them. [may block, for up to timeout_ms] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_node_initialize_transfers(struct henge_node *node, unsigned timeout_ms);
+
 /* Saves the state and frees the transfers. Stop accepting writes first, and call it before
  * henge_node_destroy. [may block, for disk writes] */
 HENGE_PUBLIC void henge_transfers_destroy(struct henge_transfers *transfers);
@@ -254,7 +275,8 @@ henge_transfers_get_state(const struct henge_transfers *transfers);
  * henge_transfers_poll, and this node reaches a majority of the owners in the store's ring (see
  * henge_node_has_majority). A member that is down stays known until it is evicted or has handed off
  * its data, and across restarts if there is a data_dir. A node that knows of no other member is its
- * own majority, but one that is still fetching the member list has none. Use it to refuse requests
+ * own majority, but one that is still fetching the member list has none, nor has one that waits for
+ * henge_transfers_initialize. Use it to refuse requests
  * on the minority side of a partition. It is not a fence: it follows failure detection, and the
  * majority may change its ring first. With has_quorum_writes on all members, only the owners count,
  * as for henge_node_has_majority. Any thread, until henge_transfers_destroy. [wait-free] */

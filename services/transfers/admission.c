@@ -132,9 +132,10 @@ static void decide_admission(struct henge_transfers *transfers, const struct bal
                               !ballot_is_voter(transfers, transfers->self) &&
                               !ballot->has_uncovered &&
                               can_write(transfers, ballot->possible.voters);
-    /* A disk that has never been an owner has only copies, so no operator has to decide. */
+    /* A disk that has never been an owner has only copies, so no operator has to decide, unless
+     * they are another store's. */
     if ((ruling == FINDING_RETIRED && !MUTANT(RETIRED_DISK_READMITTED)) ||
-        (is_forgotten && !disk->was_owner)) {
+        (is_forgotten && !disk->was_owner && !transfers->roster.has_foreigners)) {
         discard(transfers);
     } else if (ruling == FINDING_EVICTED || ruling == FINDING_SUPERSEDED || is_forgotten) {
         disk_refuse(disk, ruling == FINDING_SUPERSEDED);
@@ -236,11 +237,9 @@ static uint64_t check(struct henge_transfers *transfers) {
     return disk_is_being_checked(disk) ? admission->ask_ns : TIME_NEVER;
 }
 
-/* A member that is alone and joining is in its own ring only for lack of another. */
+/* Outside a store, no write has relied on the member, even if it is in a ring. */
 static void note_ownership(struct henge_transfers *transfers) {
-    const struct store_peer *self = transfers->self;
-    if (self->is_in_ring[HENGE_RING_CURRENT] &&
-        (self->state != HENGE_RING_JOINING || transfers->roster.has_had_peers)) {
+    if (transfers->self->is_in_ring[HENGE_RING_CURRENT] && belongs_to_store(transfers)) {
         disk_note_ownership(&transfers->disk);
     }
 }

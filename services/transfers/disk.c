@@ -94,6 +94,13 @@ void disk_renew(struct own_disk *disk, uint64_t generation) {
     disk_trust(disk, generation);
 }
 
+void disk_change_store(struct own_disk *disk, uint64_t generation) {
+    ASSERT(disk_is_admitted(disk));
+    disk->is_restored = true;
+    disk->is_covering = false;
+    disk_renew(disk, generation);
+}
+
 void disk_begin_discarding(struct own_disk *disk) {
     ASSERT(disk_is_being_checked(disk));
     disk->must_delete = true;

@@ -115,6 +115,8 @@ void disk_admit(struct own_disk *disk);
 void disk_trust(struct own_disk *disk, uint64_t generation);
 /* Trusts it under a new identity, to which nothing that the witnesses know applies. */
 void disk_renew(struct own_disk *disk, uint64_t generation);
+/* The member has moved to another store, to which its data is as new as a restored snapshot. */
+void disk_change_store(struct own_disk *disk, uint64_t generation);
 void disk_begin_discarding(struct own_disk *disk);
 void disk_deletion_issued(struct own_disk *disk);
 void disk_refuse(struct own_disk *disk, bool is_superseded);

@@ -44,6 +44,9 @@ static void send_markers(struct henge_transfers *transfers, const struct store_n
         message_add(&message, &(struct store_entry){.marker = {marker->name_id, marker->instance,
                                                                marker->digest, marker->is_clear}});
     }
+    for (uint32_t i = 0; i < markers.count; i++) {
+        bytes_put_u64(&message.writer, markers.all[i].origin);
+    }
     message_flush(&message);
 }
 
@@ -209,6 +212,10 @@ void exchange_receive(struct henge_transfers *transfers, const struct store_note
         return;
     }
     if (!peer_is_paired(peer) || header.from != peer->marker.instance) {
+        return;
+    }
+    /* Another store has a say only in whether a disk may join it. */
+    if (peer->is_foreign && header.kind != STORE_CHECK && header.kind != STORE_TESTIMONY) {
         return;
     }
     if (header.kind >= STORE_CHECK) {

@@ -89,6 +89,7 @@ enum henge_status own_marker_begin(struct henge_transfers *transfers) {
     struct marker marker = {.role_id = link->role_id,
                             .name_id = link->name_id,
                             .instance = link->instance,
+                            .origin = transfers->creation.origin,
                             .replicas = (uint8_t)transfers->replicas};
     (void)mark_disk(transfers, &marker);
     transfers->announced.awaits_data = transfers->env->config->ring_await_data != 0;
@@ -143,6 +144,11 @@ bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook)
     const struct store_peer *self = transfers->self;
     struct marker marker = self->marker;
     uint64_t arrived = transfers->announced.arrived;
+    marker.origin = transfers->creation.origin;
+    if (marker.origin != self->marker.origin) { /* what it had, it had in another store */
+        marker.digest = 0;
+        arrived = 0;
+    }
     marker.digest =
         (uint32_t)choose(transfers, marker.digest, peer_digest(self), transfers->rings.changed_ns);
     if (!transfers->omits_arrived) {
@@ -165,7 +171,7 @@ bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook)
     const bool has_new_disk = mark_disk(transfers, &marker);
     if (mark_shortfall(transfers, shortfall, &marker) || has_new_majority || has_new_disk ||
         marker.digest != self->marker.digest || marker.is_clear != self->marker.is_clear ||
-        arrived != transfers->announced.arrived) {
+        marker.origin != self->marker.origin || arrived != transfers->announced.arrived) {
         has_advertised = announce(transfers, &marker, arrived) == HENGE_OK;
     }
     struct store_call call = {

@@ -8,6 +8,7 @@
 #include "henge/ring.h"
 #include "services/transfers/disk.h"
 #include "services/transfers/marker.h"
+#include "services/transfers/origin.h"
 #include "services/transfers/source.h"
 
 /* The last answer of a member whose markers are unlisted (marker.h). */
@@ -32,9 +33,10 @@ struct store_peer {
     enum henge_ring_state state;
     bool is_up; /* ALIVE or SUSPECT */
     bool is_suspect;
-    bool had_store; /* in any generation */
-    bool is_out;    /* evicted, or gone after a handoff: it holds nothing */
-    bool is_behind; /* it is in the next ring and does not have all its data for it */
+    bool is_foreign; /* it belongs to another store (origin.h) */
+    bool had_store;  /* in any generation */
+    bool is_out;     /* evicted, or gone after a handoff: it holds nothing */
+    bool is_behind;  /* it is in the next ring and does not have all its data for it */
 
     /* roster.c: these fields are used if its markers are unlisted. */
     struct requested_markers *requested;  /* NULL: it has never answered */
@@ -162,7 +164,7 @@ static inline bool peer_is_superseded(const struct store_peer *peer) {
 
 /* Returns whether it can be a source. A holder that cannot is treated as if it were down. */
 static inline bool peer_is_readable(const struct store_peer *peer) {
-    return peer->is_up && !peer_is_void(peer) && !peer_is_superseded(peer) &&
+    return peer->is_up && !peer->is_foreign && !peer_is_void(peer) && !peer_is_superseded(peer) &&
            (peer->marker.disk == 0 || peer->marker.standing >= STANDING_CLAIMING);
 }
 

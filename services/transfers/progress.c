@@ -80,8 +80,8 @@ static void react(struct henge_transfers *transfers) {
 }
 
 static bool may_fetch(const struct henge_transfers *transfers) {
-    return !transfers->roster.is_pending && !disk_is_in_doubt(&transfers->disk) &&
-           !transfers->disk.must_delete &&
+    return belongs_to_store(transfers) && !transfers->roster.is_pending &&
+           !disk_is_in_doubt(&transfers->disk) && !transfers->disk.must_delete &&
            transfers->now_ns - transfers->rings.changed_ns >= transfers->settle_ns;
 }
 
@@ -102,6 +102,9 @@ static enum henge_status take_input(struct henge_transfers *transfers, uint32_t 
     bool has_memory = take_rings(transfers, &input, released_out);
     has_memory &= take_members(transfers, &input);
     roster_update_pending(transfers, input.has_tentative_tokens);
+    if (has_memory) {
+        creation_step(transfers, input.must_initialize);
+    }
     /* The notice of an absence can come after the majority is back, which would be too late. */
     if (input.has_lost_majority && transfers->disk.is_covered) {
         schedule_add(&transfers->schedule, CHORE_DOUBT_DISK);
@@ -301,6 +304,7 @@ enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64
         *next_ns_out = now_ns + RECHECK_NS;
     }
     state_file_step(transfers);
+    creation_report(transfers);
     give_output(transfers, rings_released);
     transfers->progress.polled_clock = transfers->clock;
     if (transfers->outgoing.count > 0) {

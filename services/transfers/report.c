@@ -216,7 +216,7 @@ static bool is_former_owner(const struct henge_transfers *transfers,
 /* Evictions and leaves shrink the node's majority, but not the engine's quorum. */
 static bool lacks_owners(const struct henge_transfers *transfers) {
     const size_t owners = henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]);
-    return transfers->disk.id != 0 && transfers->roster.has_had_peers &&
+    return transfers->disk.id != 0 && belongs_to_store(transfers) &&
            owners <= transfers->replicas / 2;
 }
 

@@ -66,6 +66,21 @@ void roster_rings_changed(struct henge_transfers *transfers) {
     schedule_scan(&transfers->schedule);
 }
 
+static void classify(const struct henge_transfers *transfers, struct store_peer *peer) {
+    peer->is_foreign =
+        peer != transfers->self && origin_is_foreign(transfers->creation.origin, &peer->marker);
+    peer->is_behind |= peer->is_foreign;
+}
+
+void roster_origin_changed(struct henge_transfers *transfers) {
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        classify(transfers, transfers->peers.all[i]);
+    }
+    transfers->roster.own_stores = UINT64_MAX; /* the next scan reads every member again */
+    schedule_scan(&transfers->schedule);
+    roster_publish_majority(transfers);
+}
+
 /* --- What other stores and the state file report --- */
 
 void roster_take_holder(struct henge_transfers *transfers, struct store_peer *peer,
@@ -120,6 +135,11 @@ void roster_take_markers(struct henge_transfers *transfers, struct store_peer *p
                             .digest = entry.marker.digest,
                             .is_clear = entry.marker.is_clear != 0};
     }
+    const bool omits_origins = reader->at == reader->end;
+    for (uint32_t i = 0; i < requested->markers.count; i++) {
+        requested->markers.all[i].omits_origin = omits_origins;
+        requested->markers.all[i].origin = omits_origins ? ORIGIN_UNNAMED : bytes_get_u64(reader);
+    }
     /* The next scan reads the member again. */
     peer->payload_version = UINT32_MAX;
     schedule_scan(&transfers->schedule);
@@ -131,10 +151,6 @@ void roster_restore(struct store_peer *peer, const struct saved_peer *saved) {
     peer->is_out = saved->is_out;
     peer->had_store = saved->had_store;
     peer->marker.is_clear = saved->is_clear;
-}
-
-void roster_resume(struct henge_transfers *transfers) {
-    transfers->roster.has_had_peers = transfers->peers.count > 1;
 }
 
 /* --- This member's own progress --- */
@@ -193,7 +209,9 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     const bool is_up = member->status <= HENGE_SUSPECT;
     const bool has_restarted = peer->generation != 0 && peer->generation != member->generation;
     const bool has_new_store =
-        marker != NULL && peer->instance != 0 && peer->instance != marker->instance;
+        marker != NULL &&
+        ((peer->instance != 0 && peer->instance != marker->instance) ||
+         (peer->marker.origin != ORIGIN_NONE && peer->marker.origin != marker->origin));
     const bool has_data = peer_is_in_a_ring(peer) || peer->holds.count > 0;
     const bool was_paired = peer->marker.instance != 0;
     const bool was_readable = peer_is_readable(peer), was_void = peer_is_void(peer);
@@ -216,6 +234,7 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     }
     peer->instance = marker != NULL ? marker->instance : has_restarted ? 0 : peer->instance;
     peer->marker = marker != NULL ? *marker : (struct marker){0};
+    classify(transfers, peer);
     peer->had_store |= marker != NULL;
     peer->generation = member->generation;
     peer->state = member->ring_state;
@@ -225,7 +244,7 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     const struct record *record = member->record;
     witness_marker(transfers, peer, peer->payload_version != record->payload_version);
     peer->payload_version = record->payload_version;
-    if (peer->marker.disk != 0 &&
+    if ((peer->marker.disk != 0 || peer->is_foreign) &&
         (was_readable != peer_is_readable(peer) || was_void != peer_is_void(peer))) {
         schedule_add(&transfers->schedule, CHORE_REPLAN);
     }
@@ -283,9 +302,44 @@ static bool find_shared_names(struct henge_transfers *transfers, const struct he
     return has_memory;
 }
 
+/* Returns the marker of the member's store that pairs with this one, or NULL. */
+static const struct marker *counterpart(const struct henge_transfers *transfers,
+                                        const struct markers *own, const struct markers *markers) {
+    const uint32_t name_id = transfers->link->name_id;
+    const struct marker *named = markers_find(markers, name_id);
+    return named != NULL || transfers->roster.has_shared_names
+               ? named
+               : markers_pair_by_order(own, name_id, markers);
+}
+
+enum henge_status roster_check_no_store(const struct henge_transfers *transfers) {
+    enum henge_status status = HENGE_OK;
+    const struct henge_view *view;
+    struct henge_member member;
+    struct markers own = {.count = 0}, markers;
+    henge_reader_begin(transfers->reader, &view);
+    if (henge_members_by_slot(view, henge_view_self(view), &member) == HENGE_OK) {
+        (void)read_markers(transfers, &member, &own);
+    }
+    for (size_t i = 0; status != HENGE_REFUSED && henge_members_at(view, i, &member) == HENGE_OK;
+         i++) {
+        if (member.is_self || member.status == HENGE_LEFT) {
+            continue;
+        }
+        const bool is_current = read_markers(transfers, &member, &markers);
+        const struct marker *marker = counterpart(transfers, &own, &markers);
+        if (marker != NULL && marker->origin != ORIGIN_NONE) {
+            status = HENGE_REFUSED;
+        } else if (!is_current) {
+            status = HENGE_BUSY;
+        }
+    }
+    henge_reader_end(transfers->reader);
+    return status;
+}
+
 static bool take_members(struct henge_transfers *transfers, const struct henge_view *view,
                          const struct markers *own, bool pairs_as_before) {
-    const struct store_link *link = transfers->link;
     struct henge_member member;
     struct markers markers;
     bool lacks_member = false;
@@ -307,9 +361,7 @@ static bool take_members(struct henge_transfers *transfers, const struct henge_v
             continue;
         }
         const bool is_current = read_markers(transfers, &member, &markers);
-        const struct marker *marker = transfers->roster.has_shared_names
-                                          ? markers_find(&markers, link->name_id)
-                                          : markers_pair_by_order(own, link->name_id, &markers);
+        const struct marker *marker = counterpart(transfers, own, &markers);
         const bool has_store = henge_member_metadata_get(&member, STORE_ARRIVED_KEY) != NULL;
         if (peer == NULL && (!has_store || member.status > HENGE_SUSPECT)) {
             continue; /* a client, or a member that was gone before this store knew it */
@@ -347,14 +399,8 @@ static void evaluate_peer(struct henge_transfers *transfers, struct store_peer *
         roster_mark_out(transfers, peer);
     }
     witness_removal(transfers, peer, peer->scan == transfers->roster.scans);
-    /* What a store concluded while it was alone is invalid once it meets a running cluster. */
-    if (!transfers->roster.has_had_peers && peer_is_in_a_ring(peer)) {
-        transfers->roster.has_had_peers = true;
-        if (peer->state != HENGE_RING_JOINING) {
-            schedule_add(&transfers->schedule, CHORE_DROP_COMPLETE);
-        }
-    }
-    const bool has_arrived = peer->marker.digest == peer_digest(peer);
+    transfers->roster.has_foreigners |= peer->is_up && peer->is_foreign;
+    const bool has_arrived = peer->marker.digest == peer_digest(peer) && !peer->is_foreign;
     peer->is_behind = !peer->is_up || !has_arrived || peer->lacks_markers;
 }
 
@@ -370,7 +416,7 @@ static void evaluate_peers(struct henge_transfers *transfers) {
     uint32_t known = 0, reachable = 0, out = 0;
     const struct store_peer *oldest_out = NULL;
     bool is_covered = transfers->disk.is_covered;
-    transfers->roster.has_outsiders = false;
+    transfers->roster.has_outsiders = transfers->roster.has_foreigners = false;
     transfers->roster.holders_missing = 0;
     for (uint32_t i = peers->count; i-- > 0;) {
         struct store_peer *peer = peers->all[i];
@@ -419,7 +465,8 @@ bool roster_reaches_owners(const struct henge_transfers *transfers) {
 }
 
 void roster_publish_majority(struct henge_transfers *transfers) {
-    const bool has_majority = transfers->roster.reaches_holders && roster_reaches_owners(transfers);
+    const bool has_majority = (belongs_to_store(transfers) || is_in_memory(transfers)) &&
+                              transfers->roster.reaches_holders && roster_reaches_owners(transfers);
     /* Relaxed: nothing else is read through it. Other threads keep the line cached. */
     if (sees_majority(transfers) != has_majority) {
         atomic_store_explicit(&transfers->roster.sees_majority, has_majority, memory_order_relaxed);

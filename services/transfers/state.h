@@ -70,11 +70,19 @@ struct roster {
     bool has_tentative_tokens; /* this member is in them, but has yet to choose its tokens */
     bool is_pending;           /* either of those */
     bool has_outsiders;        /* a store is up on a member that is not in the current ring */
-    bool has_had_peers;        /* another member has been known */
+    bool has_foreigners;       /* a member of another store is up (origin.h) */
     bool is_departing;         /* it is DRAINING, and outside the next ring */
     bool reaches_holders;      /* most of the peers that own or hold a range are ALIVE */
     _Atomic bool sees_majority;
     uint32_t holders_missing; /* those that are down, and in neither ring */
+};
+
+/* creation.c */
+struct creation {
+    uint64_t origin; /* origin.h */
+    uint64_t cause;  /* a hash of that of data_not_initialized; 0: it does not hold */
+    bool must_answer;
+    enum henge_status answer; /* to henge_node_initialize_transfers */
 };
 
 /* inquiries.c */
@@ -210,6 +218,7 @@ struct henge_transfers {
 
     struct debts debts;
     struct roster roster;
+    struct creation creation;
     struct inquiries inquiries;
     struct fetches fetches;
     struct disk_check admission;

@@ -119,7 +119,7 @@ void state_file_deinit(struct henge_transfers *transfers) {
 
 /* --- Loading --- */
 
-/* The bytes of a file, and a reader that begins after its format. */
+/* The bytes of a file, and a reader that begins after its magic. */
 struct file_content {
     uint8_t *bytes;
     size_t size;
@@ -194,7 +194,6 @@ static bool resume_content(struct henge_transfers *transfers, bool is_empty, boo
     if (is_empty || MUTANT(RESTART_FORGETS)) {
         content = CONTENT_KNOWN;
     }
-    roster_resume(transfers);
     /* The saved debts are meaningless without the data, and are recomputed if the content is
      * unknown. */
     for (uint32_t i = 0; (is_empty || content == CONTENT_UNKNOWN) && i < transfers->peers.count;

@@ -2,7 +2,8 @@
 #include "services/transfers/state_format.h"
 #include "base/hash.h"
 
-enum { MAGIC = 0x4f545348 /* "HSTO" */, FORMAT = 1, CHECKSUM_BYTES = 8 };
+enum { MAGIC = 0x4f545348 /* "HSTO" */, CHECKSUM_BYTES = 8 };
+enum { FORMAT_UNNAMED = 1, FORMAT_WITH_ORIGIN = 2 };
 enum { PEER_OUT = 1 << 0, PEER_HAD_STORE = 1 << 1, PEER_OWED_ALL = 1 << 2, PEER_CLEAR = 1 << 3 };
 enum {
     DISK_COVERED = 1 << 0,
@@ -44,7 +45,7 @@ static size_t ring_bytes(const struct henge_transfers *transfers, enum henge_rin
 size_t state_format_bytes_max(const struct henge_transfers *transfers,
                               const struct ranges *complete) {
     size_t bytes =
-        64 + ring_bytes(transfers, HENGE_RING_CURRENT) + ring_bytes(transfers, HENGE_RING_NEXT) +
+        72 + ring_bytes(transfers, HENGE_RING_CURRENT) + ring_bytes(transfers, HENGE_RING_NEXT) +
         ranges_bytes(&transfers->holdings.stored) + ranges_bytes(&transfers->holdings.deleted) +
         DISK_RECORD_BYTES + ranges_bytes(complete);
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
@@ -87,7 +88,11 @@ static void put_disks(const struct henge_transfers *transfers, const struct rang
 bool state_format_encode(const struct henge_transfers *transfers, const struct ranges *complete,
                          struct bytes_writer *writer) {
     bytes_put_u32(writer, MAGIC);
-    bytes_put_u32(writer, FORMAT);
+    const uint64_t origin = transfers->creation.origin;
+    bytes_put_u32(writer, origin == ORIGIN_UNNAMED ? FORMAT_UNNAMED : FORMAT_WITH_ORIGIN);
+    if (origin != ORIGIN_UNNAMED) {
+        bytes_put_u64(writer, origin);
+    }
     bytes_put_u32(writer, transfers->replicas);
     bytes_put_u64(writer, transfers->self->generation);
     for (enum henge_ring_which which = 0; which <= HENGE_RING_NEXT; which++) {
@@ -132,7 +137,14 @@ bool state_format_open(const uint8_t *bytes, size_t size, struct bytes_reader *r
     *reader_out = bytes_reader_of(bytes, size - CHECKSUM_BYTES);
     struct bytes_reader checksum = bytes_reader_of(reader_out->end, CHECKSUM_BYTES);
     return bytes_get_u64(&checksum) == hash64(bytes, size - CHECKSUM_BYTES) &&
-           bytes_get_u32(reader_out) == MAGIC && bytes_get_u32(reader_out) == FORMAT;
+           bytes_get_u32(reader_out) == MAGIC;
+}
+
+/* An unknown format fails the reader. */
+static uint64_t get_origin(struct bytes_reader *reader) {
+    const uint32_t format = bytes_get_u32(reader);
+    reader->failed |= format != FORMAT_UNNAMED && format != FORMAT_WITH_ORIGIN;
+    return format == FORMAT_WITH_ORIGIN ? bytes_get_u64(reader) : ORIGIN_UNNAMED;
 }
 
 /* Adds the ranges to the set. Fails with HENGE_CORRUPT or HENGE_NO_MEMORY. */
@@ -280,6 +292,7 @@ static enum henge_status adopt_rings(struct henge_transfers *transfers,
 
 enum henge_status state_format_decode(struct henge_transfers *transfers, struct bytes_reader reader,
                                       bool has_quorum_writes, struct previous_run *run_out) {
+    const uint64_t origin = get_origin(&reader);
     run_out->has_same_replicas = bytes_get_u32(&reader) == transfers->replicas;
     /* A later run that did not write the file, as after a downgrade, may have stored anything.
      * Without a saved generation, such a run cannot be ruled out. */
@@ -295,11 +308,16 @@ enum henge_status state_format_decode(struct henge_transfers *transfers, struct 
     if (status == HENGE_OK && has_quorum_writes) {
         status = get_disks(transfers, &reader);
     }
+    /* Without the holders that the file names, the member could be alone in its store. */
+    if (status == HENGE_OK && !reader.failed) {
+        creation_restore(transfers, origin);
+    }
     return status == HENGE_OK && reader.failed ? HENGE_CORRUPT : status;
 }
 
 enum henge_status state_format_ring(struct memory *memory, struct bytes_reader reader,
                                     struct henge_ring **ring_out, uint32_t *replicas_out) {
+    (void)get_origin(&reader);
     *replicas_out = bytes_get_u32(&reader);
     (void)bytes_get_u64(&reader); /* the generation */
     const size_t size = bytes_get_u32(&reader);

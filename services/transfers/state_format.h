@@ -4,7 +4,9 @@
  * pairs of u64, the first and last hash of each range.
  *
  *     4    "HSTO"
- *     u32  format: 1
+ *     u32  format: 1 if the origin is ORIGIN_UNNAMED, so that the releases without origins can
+ *          still read their own stores; otherwise 2
+ *     u64  origin (origin.h), in format 2 only
  *     u32  replicas
  *     u64  generation of this member
  *     u32  size, then the current ring as written by henge_ring_save
@@ -45,7 +47,7 @@ size_t state_format_bytes_max(const struct henge_transfers *transfers,
 bool state_format_encode(const struct henge_transfers *transfers, const struct ranges *complete,
                          struct bytes_writer *writer);
 
-/* Returns false unless the checksum and the format are valid. The reader is for the next two. */
+/* Returns false unless the checksum and the magic are valid. The reader is for the next two. */
 bool state_format_open(const uint8_t *bytes, size_t size, struct bytes_reader *reader_out);
 /* Restores the store, and sets all of the run but has_all_rings. Fails with HENGE_CORRUPT or
  * HENGE_NO_MEMORY. */

@@ -13,13 +13,14 @@
  * holders what they have (an inquiry). Invariant: a range becomes complete only through a fetch
  * from a complete source, or from all holders.
  *
- * disk.h describes what has_quorum_writes adds.
+ * origin.h describes how a store begins, and disk.h what has_quorum_writes adds.
  *
  * Every field has one owner, which alone writes it. The *objects* see nothing but their own state,
  * so each can be read and tested by itself:
  *
  *     schedule.h       the work that is due: scans, saves and other chores
  *     holdings.h       which ranges are owned, stored and complete
+ *     origin.h         which store prevails when two meet
  *     disk.h           the identity and standing of this store's disk
  *     release.h        when data may be deleted, and when a drain is done
  *     peer_table.h     the members, and what each may hold
@@ -33,6 +34,7 @@
  *     outgoing.c       builds datagrams
  *     witness.c        what has become of the other members' disks
  *     roster.c         membership changes: who is up, restarted or evicted
+ *     creation.c       to which store this member belongs
  *     inquiries.c      finds the sources of missing ranges
  *     fetches.c        FETCH and CANCELLED events, and arrivals
  *     ballot.c         counts what the witnesses say about this member's disk
@@ -149,8 +151,10 @@ struct saved_peer {
 };
 
 void roster_restore(struct store_peer *peer, const struct saved_peer *saved);
-/* Call this once the saved peers have been restored. */
-void roster_resume(struct henge_transfers *transfers);
+void roster_origin_changed(struct henge_transfers *transfers);
+/* Looks at the newest view, which no poll need have seen. Fails with HENGE_REFUSED if another
+ * member belongs to a store, even if it is dead, and with HENGE_BUSY if that is unknown. */
+enum henge_status roster_check_no_store(const struct henge_transfers *transfers);
 void roster_rings_changed(struct henge_transfers *transfers);
 /* Another store has named this generation of the peer as a holder, or as out. */
 void roster_take_holder(struct henge_transfers *transfers, struct store_peer *peer,
@@ -171,6 +175,22 @@ void roster_mark_out(struct henge_transfers *transfers, struct store_peer *peer)
 bool roster_scan(struct henge_transfers *transfers, const struct henge_view *view);
 /* Call after each input and scan. The argument is that of struct store_call. */
 void roster_update_pending(struct henge_transfers *transfers, bool has_tentative_tokens);
+
+/* creation.c */
+void creation_restore(struct henge_transfers *transfers, uint64_t origin);
+/* Call this after a scan. `is_requested`: by henge_node_initialize_transfers. */
+void creation_step(struct henge_transfers *transfers, bool is_requested);
+/* Posts the condition, and answers that request. Call it once the state has been saved. */
+void creation_report(struct henge_transfers *transfers);
+
+static inline bool belongs_to_store(const struct henge_transfers *transfers) {
+    return transfers->creation.origin != ORIGIN_NONE;
+}
+
+/* Such a store has nothing to lose in a restart, and so starts by itself. */
+static inline bool is_in_memory(const struct henge_transfers *transfers) {
+    return transfers->env->config->data_dir[0] == '\0';
+}
 
 /* inquiries.c */
 /* Returns the peer, or NULL if it is down or has restarted since it was asked. */

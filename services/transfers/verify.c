@@ -54,6 +54,19 @@ static void verify_fetches(const struct henge_transfers *transfers) {
     }
 }
 
+/* Only a store makes a range complete, and only with its own members as sources. */
+static void verify_origin(const struct henge_transfers *transfers) {
+    const uint64_t origin = transfers->creation.origin;
+    ASSERT(origin != ORIGIN_NONE ||
+           (transfers->holdings.complete.count == 0 && !fetches_are_running(transfers)));
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        const bool is_foreign = peer != transfers->self && origin_is_foreign(origin, &peer->marker);
+        ASSERT(peer->is_foreign == is_foreign);
+        ASSERT(!is_foreign || (peer->is_behind && !peer_is_readable(peer)));
+    }
+}
+
 /* What the store tells other threads and other members must be true. */
 static void verify_claims(const struct henge_transfers *transfers) {
     const struct holdings *holdings = &transfers->holdings;
@@ -99,6 +112,7 @@ void transfers_verify(const struct henge_transfers *transfers) {
     verify_ownership(transfers);
     verify_peers(transfers);
     verify_fetches(transfers);
+    verify_origin(transfers);
     verify_claims(transfers);
     verify_release(transfers);
 }

@@ -114,7 +114,7 @@ void witness_marker(struct henge_transfers *transfers, struct store_peer *peer,
                     bool is_new_record) {
     const struct marker *marker = &peer->marker;
     struct peer_disk *disk = &peer->disk;
-    if (transfers->disk.id == 0 || marker->instance == 0) {
+    if (transfers->disk.id == 0 || marker->instance == 0 || peer->is_foreign) {
         return;
     }
     /* A disk that has not been accepted does not replace the one that the cluster has used. */
@@ -179,6 +179,11 @@ static enum finding finding_of(const struct henge_transfers *transfers,
                                            [FATE_EVICTED] = FINDING_EVICTED,
                                            [FATE_RETIRED] = FINDING_RETIRED};
     const struct peer_disk *disk = &peer->disk;
+    /* The disks of two stores cannot be compared, and only a store that is running may object. */
+    if (peer->is_foreign) {
+        const enum finding objection = disk->id != 0 ? FINDING_SUPERSEDED : FINDING_UNKNOWN;
+        return transfers->self->marker.digest != 0 ? objection : FINDING_EMPTY;
+    }
     if (disk->id > id) {
         return FINDING_SUPERSEDED;
     }

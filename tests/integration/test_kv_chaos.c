@@ -133,6 +133,7 @@ static void start(int index) {
         setenv("HENGE_JOIN", seeds, 1);
         setenv("HENGE_DATA_DIR", process->directory, 1);
         setenv("HENGE_SUSPICION_TOLERANCE_MS", "0", 1); /* see FAULT_MS_MAX */
+        setenv("HENGE_TOPOLOGY_INIT_MEMBERS", members, 1);
         setenv("HENGE_PRESET", "lan", 1);
         setenv("HENGE_INSECURE", "yes", 1);
         execl(program, program, "0", members, (char *)NULL);

@@ -46,11 +46,14 @@ void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]
         (void)snprintf(text_out + used, STORE_MARKER_BYTES - (size_t)used, " %" PRIx32,
                        marker->blocker);
     }
+    const size_t length = strlen(text_out);
+    (void)snprintf(text_out + length, STORE_MARKER_BYTES - length, "/%" PRIx64, marker->origin);
 }
 
 /* Further fields are ignored, so that a later release can add some. */
 bool marker_read(const char *text, struct marker *marker_out) {
     uint64_t fields[FIELDS] = {0};
+    const char *origin = strchr(text, '/');
     size_t count = 0;
     for (char *end; count < FIELDS; count++, text = end) {
         fields[count] = strtoull(text, &end, 16);
@@ -63,6 +66,8 @@ bool marker_read(const char *text, struct marker *marker_out) {
                                   .instance = (uint32_t)fields[INSTANCE],
                                   .digest = (uint32_t)fields[DIGEST],
                                   .is_clear = fields[CLEAR] != 0};
+    marker_out->omits_origin = origin == NULL;
+    marker_out->origin = origin == NULL ? ORIGIN_UNNAMED : strtoull(origin + 1, NULL, 16);
     if (count > PERCENT && fields[REPLICAS] <= HENGE_ROUTE_OWNERS_MAX && fields[PERCENT] <= 100) {
         marker_out->replicas = (uint8_t)fields[REPLICAS];
         marker_out->percent = (uint8_t)fields[PERCENT];

@@ -2,7 +2,7 @@
  * introduces itself and reports its progress. Any thread.
  *
  *     henge.store.NN = ROLE NAME INSTANCE DIGEST CLEAR
- *                      [REPLICAS PERCENT [BLOCKER [MISSING [DISK STATE]]]]
+ *                      [REPLICAS PERCENT [BLOCKER [MISSING [DISK STATE]]]][/ORIGIN]
  *
  * The fields are hexadecimal numbers, and struct marker describes them. STATE has `standing` in
  * bits 0 to 2, `is_covered` in bit 3, `is_tidy` in bit 4, `moves` in bits 5 to 7, `checks` in bits
@@ -18,10 +18,13 @@
 
 enum {
     STORE_LINKS_MAX = 32, /* stores per node */
-    STORE_MARKER_BYTES = 80,
+    STORE_MARKER_BYTES = 112,
     MARKER_NO_MAJORITY = UINT8_MAX, /* see `missing` */
     MARKER_MOVES = 8
 };
+
+/* Values of `origin` (services/transfers/origin.h). */
+enum { ORIGIN_NONE = 0, ORIGIN_UNNAMED = 1 /* any store that began without an identity */ };
 
 #define STORE_MARKER_PREFIX "henge.store."
 #define STORE_ARRIVED_KEY "henge.arrived"
@@ -42,6 +45,9 @@ struct marker {
     uint32_t instance;         /* unique within the process */
     uint32_t digest; /* of its ranges in the next ring, when it last had all of them; or 0 */
     bool is_clear;   /* it will own nothing, and the owners have everything that it stores */
+
+    uint64_t origin;   /* the store to which the member belongs */
+    bool omits_origin; /* its release has no origins, so `origin` is ORIGIN_UNNAMED for good */
 
     uint8_t replicas; /* 0: missing or invalid, so the store counts as having no data */
     uint8_t percent;  /* how much of its share of the current ring is complete, rounded down */

@@ -11,6 +11,7 @@ class Store(Process):
     def __init__(self, number, program, size, keep_ms, settings):
         super().__init__(f"n{number}", f"n{number}.log", f"10.0.0.{number}")
         self.program, self.size, self.keep_ms = program, size, keep_ms
+        self.is_new = True
         self.settings = settings | {
             "NAME": self.name, "BIND": self.host + ":7946", "INSECURE": "yes"}
         os.mkdir(self.name)
@@ -18,6 +19,8 @@ class Store(Process):
     def spawn(self, seeds, *arguments):
         settings = self.settings | {
             "JOIN": ",".join(seed.host + ":7946" for seed in seeds if seed is not self)}
+        if self.is_new:
+            settings["TOPOLOGY_INIT_MEMBERS"], self.is_new = self.size, False
         self.launch([self.program, *arguments], text=True, stdin=subprocess.PIPE,
                     stdout=subprocess.PIPE, env=os.environ | henge_variables(settings))
 

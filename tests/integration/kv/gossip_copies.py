@@ -35,6 +35,7 @@ with tempfile.TemporaryDirectory(prefix="henge-kv.") as directory:
             Path(member.directory, "copies-1").rmdir()
             for path in Path(member.directory).glob("*.store-*"):
                 path.unlink()
+        cluster.settings["TOPOLOGY_INIT_MEMBERS"] = 4
         cluster.restart(cluster.members)
         cluster.members[0].ask.check(values)
         cluster.settle()

@@ -5,10 +5,7 @@ an acknowledged write or return a deleted key, and in the end each key has exact
 Usage: maintenance.py EXAMPLE [--long]
 
 --long has more keys, the default probe period, and two rounds that also include rollouts."""
-import itertools
-import json
 import os
-import re
 import shutil
 import signal
 import socket
@@ -17,66 +14,27 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.daemons import henge  # noqa: E402
 from harness.namespaces import enter_bridged_network, heal, partition  # noqa: E402
-from harness.process import Process, henge_variables, logs_on_failure  # noqa: E402
+from harness.process import logs_on_failure  # noqa: E402
 from harness.waiting import until  # noqa: E402
-from harness.web import get  # noqa: E402
 from clients import PORT, Client, Clients, request  # noqa: E402
+from members import Member, settle  # noqa: E402
 
 EXAMPLE, IS_LONG = os.path.abspath(sys.argv[1]), "--long" in sys.argv
-ADMIN_PORT = 7980
-SETTINGS = {"JOIN": "10.0.0.1:7946,10.0.0.2:7946,10.0.0.3:7946", "INSECURE": "yes",
-            "PRESET": "lan" if IS_LONG else "local", "VNODES": None if IS_LONG else 16,
-            "SUSPICION_TOLERANCE_MS": 5000 if IS_LONG else 2000}
-REMOVAL_DELAY_MS = 30000 if IS_LONG else 8000
+SETTINGS = {"RING_REMOVAL_DELAY_MS": 8000} if not IS_LONG else {
+    "RING_REMOVAL_DELAY_MS": 30000, "PRESET": "lan", "VNODES": None, "SUSPICION_TOLERANCE_MS": 5000}
 
 
-class Member(Process):
-    numbers = itertools.count(1)
-
-    def __init__(self):
-        number = next(self.numbers)
-        super().__init__(f"n{number}", f"n{number}.log", f"10.0.0.{number}")
-
-    def start(self, *flags):
-        settings = SETTINGS | {
-            "NAME": self.name, "BIND": f"{self.host}:7946", "DATA_DIR": self.name,
-            "CONTROL": f"{self.name}.sock", "HTTP": f"{self.host}:{ADMIN_PORT}",
-            "RING_REMOVAL_DELAY_MS": REMOVAL_DELAY_MS}
-        self.launch([EXAMPLE, *flags, f"{self.host}:{PORT}"],
-                    env=os.environ | henge_variables(settings) | {"STORE_REPAIR_INTERVAL_S": "3"})
-
-    def henge(self, *words):
-        return henge("-s", f"{self.name}.sock", *words)
-
-    def command(self, *words):
-        done = self.henge(*words)
-        assert done.returncode == 0, done.stdout + done.stderr
-        return done.stdout
-
-    def is_ready(self):
-        self.check()
-        return get(self.host, ADMIN_PORT, "/readyz")[0] == 200
-
-    def await_ready(self):
-        until(lambda: not self.is_ready() and f"{self.name} is not ready")
-
-    def owners(self):
-        ring = json.loads(self.command("ring", "--json"))
-        return {member["name"] for member in ring["members"]}
-
-    def records(self):
-        metrics = get(self.host, ADMIN_PORT, "/metrics")[1]
-        return int(re.search(r"(?m)^store_records\S* (\d+)", metrics)[1])
-
-
-def settle(members):
+def initialize(members):
+    """Until then, the members say what they wait for, and answer no request."""
     for member in members:
-        member.await_ready()
-    until(lambda: (done := members[0].henge("wait", "--alive", len(members), "--stable",
-                                            "--ring-ready", "--timeout", 10)).returncode
-          and done.stdout + done.stderr)
+        until(lambda: member.henge("wait", "--alive", len(members)).returncode and "not all alive")
+        until(lambda: "henge init" not in member.henge("status").stdout and "no advice")
+        assert not member.is_ready() and request(member.host, "GET", "key")[0] == 503
+    members[1].command("init")
+    settle(members)
+    again = members[0].henge("init")
+    assert again.returncode == 1 and "already exists" in again.stderr, again.stderr
 
 
 def kill_one_and_restart_another(members, clients):
@@ -104,7 +62,7 @@ def add_member(members, clients):
     """The other members stay ready while the ring changes. The exception is one that suspects
     others, as it may on a busy machine, because that can cost it its majority."""
     log_sizes = {member: len(member.log()) for member in members}
-    added, unready = Member(), set()
+    added, unready = Member(EXAMPLE, **SETTINGS), set()
     added.start()
 
     def problem():
@@ -249,13 +207,13 @@ def check_pause_during_request(member):
 
 
 def main():
-    members = [Member() for _ in range(5)]
+    members = [Member(EXAMPLE, **SETTINGS) for _ in range(5)]
     clients = Clients(8000 if IS_LONG else 400, lambda: [member.host for member in members])
     steps = [kill_one_and_restart_another, replace_disk, add_member, drain_member,
              partition_beyond_removal, restart_all]
     for member in members[:3]:
         member.start()
-    settle(members[:3])
+    initialize(members[:3])
     assert "only 2 would remain" in members[0].henge("drain").stderr
     check_lost_majority(members[:3])
     for member in members[3:]:

@@ -144,6 +144,8 @@ if(TARGET mutant_protocol)
     data_oracle_finds_each("" "" DELETES_WITHOUT_EVIDENCE RETURNS_WITHOUT_FETCHING
         FORMER_OWNERS_FORGOTTEN UNKNOWN_IS_EMPTY RESTART_FORGETS REFETCHES_EVERYTHING)
 
+    data_oracle_finds_each("" "--quorum;all" STORE_CREATES_ITSELF=start_empty_group)
+
     # The rules that a managed topology enforces below any store.
     set(topology_rules
         # A handover is fenced, and switches only when the data has arrived.

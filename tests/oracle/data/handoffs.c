@@ -60,14 +60,17 @@ static void resume_fetches(struct member *member, uint32_t copy_ms) {
     }
 }
 
-/* A member that has lost its data_dir is filling its ranges from nothing, when another one appears
- * that knows of a holder. */
+/* A member that has lost its data_dir, and was initialized by mistake, is filling its ranges from
+ * nothing, when another one appears that knows of a holder. */
 static void late_witness(void) {
     struct member *filler = &world.members[0], *witness = &world.members[1];
     const uint32_t copy_ms = world.parameters.copy_ms;
     crash_all();
     world.parameters.copy_ms = UINT32_MAX;
     start_without_data_dir(filler);
+    member_enter(filler);
+    require(henge_transfers_initialize(filler->transfers), "henge_transfers_initialize");
+    filler->poll_due_ns = 0;
     AWAIT(application_fetches(filler) > 0);
     start(witness);
     AWAIT(filler->is_informed && view_ring_size(filler) == 2);

@@ -203,6 +203,22 @@ static void evict_retired_owners(void) {
     }
 }
 
+/* The operator runs `henge init` once all members have met, and again if all have lost their
+ * data_dir. Otherwise that fails harmlessly. A quorum store must never need it twice. */
+static void initialize_store(void) {
+    const member_set roster = world_roster();
+    struct member *member = &world.members[__builtin_ctz(roster)];
+    if ((world.acknowledged > 0 && world_keeps_quorums()) || is_overdue ||
+        !holds_for_all(sees_roster, roster)) {
+        return;
+    }
+    member_enter(member);
+    if (henge_transfers_initialize(member->transfers) == HENGE_OK) {
+        trace(member, "initializes the store");
+    }
+    member->poll_due_ns = 0;
+}
+
 bool liveness_converge(uint64_t quiet_ms) {
     const uint64_t ranges = (uint64_t)world.stores_used * world.parameters.vnodes * WEIGHT_MAX;
     /* At worst every member hands every range to each owner and fills it, and does so again after
@@ -216,6 +232,7 @@ bool liveness_converge(uint64_t quiet_ms) {
         if (world.parameters.has_storage_policy && (world.now_ms - start_ms) % OPERATOR_MS == 0) {
             evict_retired_owners();
         }
+        initialize_store();
         if (is_converged()) {
             const uint64_t converged_ms = world.now_ms;
             world_run(quiet_ms);

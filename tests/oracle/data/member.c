@@ -247,20 +247,10 @@ static bool is_application_due(const struct member *member) {
            (member->poll_due_ns <= world_now_ns() || member->copy_due_ms <= world.now_ms);
 }
 
-/* The store opens once the node has joined or the join has timed out. But new members that have met
- * only each other would found a second cluster, so those of a quorum store wait for an old one. */
+/* The store opens once the node has joined or the join has timed out. */
 static bool may_open(const struct member *member) {
-    if (!member->is_empty || world.acknowledged == 0) {
-        return world.parameters.opens_early || member->timeout_ms <= world.now_ms ||
-               set_count(view_statuses(member).alive) > 1;
-    }
-    const member_set alive = view_statuses(member).alive;
-    for (uint32_t i = 0; i < world.stores_used; i++) {
-        if (set_has(alive, i) && !world.members[i].is_empty) {
-            return true;
-        }
-    }
-    return false;
+    return world.parameters.opens_early || member->timeout_ms <= world.now_ms ||
+           set_count(view_statuses(member).alive) > 1;
 }
 
 /* The application polls only when the API requires it, so that a lost wake-up shows. */

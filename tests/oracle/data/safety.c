@@ -4,7 +4,7 @@
  * the last settled point and has not lost its data_dir since. A member is informed if it is a
  * witness, or has seen one ALIVE since it started. A member is excused for a key if
  *
- *   - it reported the key complete before it was informed, as a new cluster would;
+ *   - it reported the key complete before it was informed, unless it is new to a quorum store;
  *   - it deleted the key and then lost its data_dir, and with it the record of where the key went;
  *   - or it copied the key from a member that was excused.
  *
@@ -33,6 +33,11 @@ void safety_erase(struct member *member, uint32_t key, const char *event) {
     }
 }
 
+/* Only a member of the store can have admitted it, so it is never a new cluster by itself. */
+static bool is_new_to_quorum_store(const struct member *member) {
+    return world_keeps_quorums() && member->starts == 1;
+}
+
 void safety_check_has(struct member *member) {
     for (uint32_t key = 0; key < KEYS; key++) {
         const uint64_t hash = world.keys[key].hash;
@@ -41,7 +46,7 @@ void safety_check_has(struct member *member) {
             member->is_excused[key] = false;
         } else if (!member->is_excused[key] &&
                    henge_transfers_has(member->transfers, hash - 1, hash)) {
-            if (member->is_informed) {
+            if (member->is_informed || is_new_to_quorum_store(member)) {
                 fail_writes(FAILURE_INCOMPLETE, key, missing,
                             "henge_transfers_has is true on %s, which lacks a settled write",
                             member->name);

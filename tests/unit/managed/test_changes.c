@@ -161,6 +161,7 @@ Test(managed_changes, a_conversion_waits_for_the_transfers_and_moves_nothing) {
         fleet_start(fleet, i);
         cr_assert_eq(henge_transfers_create(fleet->members[i].node, NULL, &transfers[i]), HENGE_OK);
     }
+    cr_assert_eq(henge_transfers_initialize(transfers[0]), HENGE_OK);
     (void)run_transfers(fleet, transfers, COUNT, false);
     cr_expect(fleet_status(fleet, 0).epoch == 0 && fleet_admitted(fleet, 0) == 0);
     cr_expect_eq(fleet_change(fleet, 1, HENGE_CHANGE_INIT, NULL, NULL), HENGE_REFUSED);

@@ -162,6 +162,7 @@ static struct gossip gossip_start(uint32_t topology_replicas) {
             henge_transfers_create(gossip.fleet->members[i].node, &options, &gossip.transfers[i]),
             HENGE_OK);
     }
+    cr_assert_eq(henge_transfers_initialize(gossip.transfers[0]), HENGE_OK);
     gossip_run(&gossip, 30000);
     return gossip;
 }

@@ -12,7 +12,7 @@ henge_unit_test(test_default_tokens TIER ci
 henge_unit_test(test_places TIER ci
     SOURCES test_places.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK transfers simulation)
-set(quorum_sources test_old_disks.c test_quorum_writes.c test_retirement.c stores.c
+set(quorum_sources test_creation.c test_old_disks.c test_quorum_writes.c test_retirement.c stores.c
     ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
 henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transfers simulation)
 
@@ -23,6 +23,8 @@ if(HENGE_SANITIZE STREQUAL "")
     target_compile_definitions(quorum_mutants PRIVATE HENGE_MUTANTS=1)
     target_link_libraries(quorum_mutants PRIVATE simulation PkgConfig::CRITERION)
     set_target_properties(quorum_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
+    henge_mutant_test(quorum STORE_CREATES_ITSELF creation/empty_members_wait)
+    henge_mutant_test(quorum STORES_MERGE_COMPLETE creation/a_second_store)
     henge_mutant_test(quorum CLAIM_UNCHECKED quorum_writes/a_displaced_member)
     henge_mutant_test(quorum RETIRED_BEFORE_REFILL retirement/a_removal_alone)
     henge_mutant_test(quorum RETIRED_DISK_READMITTED old_disks/a_retired_disk)

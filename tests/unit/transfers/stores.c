@@ -14,6 +14,7 @@ enum { TICK_MS = 20, SAMPLES = 1000 };
 
 struct model_store stores[HOSTS_MAX][STORES_PER_HOST];
 struct henge_transfers_options stores_options;
+bool stores_initializes[STORES_PER_HOST] = {true, true};
 static char directory[] = "/tmp/henge-stores-XXXXXX";
 
 void stores_begin(uint32_t replicas) {
@@ -98,6 +99,10 @@ void stores_open(int host, int index, const char *name) {
     stores[host][index] = (struct model_store){0};
     cr_assert_eq(henge_transfers_create(hosts[host].node, &options, &stores[host][index].transfers),
                  HENGE_OK);
+    if (stores_initializes[index] && hosts[host].config.data_dir[0] != '\0') {
+        cr_assert_eq(henge_transfers_initialize(stores[host][index].transfers), HENGE_OK);
+    }
+    stores_initializes[index] = false;
 }
 
 void stores_start(int host, int seed) {

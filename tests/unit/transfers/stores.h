@@ -24,6 +24,9 @@ struct model_store {
 extern struct model_store stores[HOSTS_MAX][STORES_PER_HOST];
 extern struct henge_transfers_options stores_options; /* for the next stores_open */
 
+/* Whether stores_open initializes the store with this index, which it does the first time. */
+extern bool stores_initializes[STORES_PER_HOST];
+
 /* Configures the hosts, each with a data_dir. None is started. */
 void stores_begin(uint32_t replicas);
 void stores_end(void);

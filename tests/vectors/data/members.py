@@ -57,6 +57,8 @@ class Member(Process):
             settings |= {"topology_store": f"file://{sample.directory}/topology",
                          "topology_init_members": len(sample.members),
                          "topology_stall_ms": STALL_MS, "control": self.control}
+        elif sample.get("is_new"):
+            settings["topology_init_members"] = len(sample.members)
         variables: dict[str, str] = henge_variables(settings) | sample.get("variables", {})
         if sample.get("has_cluster_port"):
             variables["KV_CLUSTER_PORT"] = str(self.port + CLUSTER_PORT_OFFSET)

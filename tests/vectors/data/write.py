@@ -225,8 +225,10 @@ def write(sample: Sample) -> None:
     sample.directory.mkdir(parents=True)
     for member in [] if sample.get("is_standalone") else sample.members:
         (sample.directory / member.name).mkdir()
+    sample["is_new"] = True
     with sample.running():
         WRITERS[sample["program"]](sample)
+    del sample["is_new"]
     (sample.directory / "sample.json").write_text(json.dumps(sample, sort_keys=True))
     for pattern in ("*.log", "*.sock*", "**/LOG", "**/LOG.old.*"):
         for path in sample.directory.glob(pattern):

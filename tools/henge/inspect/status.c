@@ -75,12 +75,17 @@ static void draining_print(const json_t *names, FILE *out) {
     fputs("; unready while draining ('henge activate' there would cancel it)\n", out);
 }
 
-static void transfers_print(const json_t *transfers, FILE *out) {
+static void transfers_print(const json_t *document, FILE *out) {
+    const json_t *transfers = json_object_get(document, "transfers");
     const int64_t incomplete = json_number(transfers, "members_incomplete", 0);
     if (!json_is_object(transfers)) {
         return;
     }
     label_print("transfers", out);
+    if (json_find_named(json_object_get(document, "conditions"), "data_not_initialized") != NULL) {
+        fputs("not initialized\n", out);
+        return;
+    }
     if (incomplete == 0) {
         fputs("every live owner has its data\n", out);
         return;
@@ -229,7 +234,7 @@ void show_status(const json_t *document, FILE *out) {
     replicas_print(json_object_get(document, "ring"), out);
     majority_print(json_object_get(document, "self"), out);
     draining_print(json_object_get(document, "draining"), out);
-    transfers_print(json_object_get(document, "transfers"), out);
+    transfers_print(document, out);
     (void)show_topology_summary(json_object_get(document, "topology"), out);
     versions_print(document, out);
     zones_print(json_object_get(document, "zones"), out);

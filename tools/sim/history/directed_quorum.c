@@ -1,6 +1,7 @@
 /* tools/sim/history/directed_quorum.c - histories with a quorum store that consist of one kind of
  * outage. See script.h. */
 #include "tools/sim/history/script.h"
+#include "tools/sim/history/store/empty_servers.h"
 #include "tools/sim/history/store/former_members.h"
 #include "tools/sim/history/store/outages.h"
 #include "tools/sim/history/store/repairs.h"
@@ -41,5 +42,7 @@ const struct script directed_quorum_scripts[] = {
     {"lost-disk", STORE_SHAPE(4), outage_lose_disk},
     {"lost-in-drain", STORE_SHAPE(5), outage_lose_disk_in_drain},
     {"undone-join", STORE_SHAPE(5), outage_undo_join},
+    {"empty-group", STORE_SHAPE(4), outage_start_empty_group},
+    {"unanswered", STORE_SHAPE(4), outage_start_unanswered},
     {"cold-eviction", STORE_SHAPE(3), outage_evict_in_cold_start},
     {0}};

@@ -2,6 +2,7 @@
 #include "tests/oracle/data/quorum/losses.h"
 #include "tests/oracle/data/data_dir.h"
 #include "tests/oracle/data/member.h"
+#include "tests/oracle/data/network.h"
 #include "tests/oracle/data/safety.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
@@ -150,10 +151,35 @@ static void boot_old_disk(struct member *member) {
     }
 }
 
+/* One to three new servers reach only each other for a while. */
+static void start_empty_group(struct member *member) {
+    const uint32_t count = draw_between(DICE_SCHEDULE, 1, 3);
+    member_set group = 0;
+    if (world.stores_used + count > STORES_MAX ||
+        set_count(world_roster()) + count > STORES_AT_ONCE_MAX || !faults_may_change_ring(member)) {
+        return;
+    }
+    tally("members", "new, and partitioned");
+    for (uint32_t i = 0; i < count; i++) {
+        group |= set_of(world.stores_used);
+        member_add(world.stores_used, draw(DICE_SCHEDULE, 1000));
+    }
+    world.network_heals_ms = faults_end_ms();
+    trace(NULL, "FAULT %s start empty, and reach only each other", text_of_set(group).chars);
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        world.blocked[i] = set_has(group, i) ? ~group : group;
+    }
+    network_changed();
+}
+
 const struct fault disk_faults[] = {
-    FAULT(empty_disk, 1, 1, 50),      FAULT(restore_snapshot, 1, 1, 50),
-    FAULT(replace_machine, 1, 1, 60), FAULT(evict_machine, 1, 1, 60),
-    FAULT(boot_old_disk, 2, 1, 90),   {NULL, NULL, 0, 0, 0},
+    FAULT(empty_disk, 1, 1, 50),
+    FAULT(restore_snapshot, 1, 1, 50),
+    FAULT(replace_machine, 1, 1, 60),
+    FAULT(evict_machine, 1, 1, 60),
+    FAULT(boot_old_disk, 2, 1, 90),
+    FAULT(start_empty_group, 1, 1, 40),
+    {NULL, NULL, 0, 0, 0},
 };
 
 void losses_tick(void) {

@@ -25,7 +25,8 @@ void outage_lose_disk(struct cluster *cluster);
 void outage_lose_disk_in_drain(struct cluster *cluster);
 /* A member joins, another fails before the old owners have deleted, and the first is lost. */
 void outage_undo_join(struct cluster *cluster);
-/* Draws one of those, one of former_members.h or a procedure, in some cases with packet loss. */
+/* Draws one of those, one of former_members.h or empty_servers.h, or a procedure, in some cases
+ * with packet loss. */
 void outage_run_any(struct cluster *cluster);
 
 #endif

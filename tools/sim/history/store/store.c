@@ -403,9 +403,24 @@ void store_init(struct store *store, struct cluster *cluster) {
         .context = store, .start = start, .poll = engine_poll, .stop = engine_stop, .tick = tick};
 }
 
+static void initialize(struct store *store) {
+    struct cluster *cluster = store->cluster;
+    struct server *server = any_member(cluster);
+    for (uint32_t i = 0; i < STORE_PATIENCE && !engine_is_open(engine_of(server)); i++) {
+        cluster_wait(cluster, 1);
+    }
+    cluster_note(cluster, "  henge init on %s", server->machine.name);
+    (void)machine_node(&server->machine); /* so that it is polled */
+    if (henge_transfers_initialize(engine_of(server)->transfers) != HENGE_OK) {
+        store_report(store, FINDING_TRANSFERS_STUCK, "%s cannot initialize the store",
+                     server->machine.name);
+    }
+}
+
 void store_found(struct store *store) {
     cluster_note(store->cluster, "a fetch takes up to %u ms", store->fetch_ms);
     act_found(store->cluster);
+    initialize(store);
     store_settle(store);
     while (store->writes_sent < STORE_KEYS) {
         write_next(store, engine_of(store->cluster->servers[0]), 0);

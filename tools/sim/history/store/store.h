@@ -48,7 +48,7 @@ struct store {
 
 /* Call this before any server starts. The store must outlive the cluster's last wait. */
 void store_init(struct store *store, struct cluster *cluster);
-/* Starts the cluster, writes every key, and starts the clients. */
+/* Starts the cluster, initializes the store, writes every key, and starts the clients. */
 void store_found(struct store *store);
 /* Whether the values have bits left for the writes of another procedure. */
 bool store_has_capacity(const struct store *store);

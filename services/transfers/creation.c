@@ -1,0 +1,233 @@
+/* services/transfers/creation.c - decides to which store this member belongs: it creates one when
+ * it is asked to, and otherwise adopts the best that it meets. origin.h has the rules. */
+#include "base/log.h"
+#include "core/events/subscriptions.h"
+#include "core/health/condition_text.h"
+#include "services/transfers/transfers_internal.h"
+#include <inttypes.h>
+
+#define ANSWER_CHECK_NS (10 * NS_PER_MS)
+
+void creation_restore(struct henge_transfers *transfers, uint64_t origin) {
+    transfers->creation.origin = origin;
+}
+
+static void set_origin(struct henge_transfers *transfers, uint64_t origin) {
+    transfers->creation.origin = origin;
+    roster_origin_changed(transfers);
+    schedule_add(&transfers->schedule, CHORE_REPLAN);
+    schedule_save(&transfers->schedule);
+    schedule_wake(&transfers->schedule);
+}
+
+/* --- Creating a store --- */
+
+static void create(struct henge_transfers *transfers) {
+    const struct store_peer *self = transfers->self;
+    set_origin(transfers, origin_of(env_wall_ms(transfers->env), self->id, self->generation));
+    log_write(transfers->env->log, HENGE_LOG_INFO, "%s has initialized the store %" PRIx64,
+              self->name, transfers->creation.origin);
+}
+
+static enum henge_status initialize(struct henge_transfers *transfers) {
+    const enum henge_status status =
+        belongs_to_store(transfers) ? HENGE_REFUSED : roster_check_no_store(transfers);
+    if (status == HENGE_OK) {
+        create(transfers);
+    }
+    return status;
+}
+
+/* The members that are up, and could found a store together. */
+struct founders {
+    uint32_t count;
+    bool is_first;  /* this member has the lowest id, so it is the one to act */
+    bool has_store; /* one of them belongs to a store, or may */
+};
+
+static struct founders founders_of(const struct henge_transfers *transfers) {
+    struct founders founders = {.count = 1, .is_first = true};
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        if (peer != transfers->self && peer->is_up) {
+            founders.count += peer_is_paired(peer);
+            founders.is_first &= !peer_is_paired(peer) || peer->id > transfers->self->id;
+            founders.has_store |= peer->marker.origin != ORIGIN_NONE || peer->lacks_markers;
+        }
+    }
+    return founders;
+}
+
+/* The wait for a steady ring lets members that start together see each other. */
+static void create_if_configured(struct henge_transfers *transfers) {
+    const struct founders founders = founders_of(transfers);
+    const uint32_t wanted = transfers->env->config->topology_init_members;
+    if (!founders.is_first || founders.has_store || founders.count < wanted ||
+        transfers->now_ns - transfers->rings.changed_ns < transfers->settle_ns) {
+        return;
+    }
+    if (MUTANT(STORE_CREATES_ITSELF)) {
+        create(transfers);
+    } else if (!henge_node_has_majority(transfers->node)) {
+        return; /* for example, none of its seeds has answered */
+    } else if (is_in_memory(transfers)) {
+        create(transfers); /* dead members have taken their data with them */
+    } else if (wanted > 0) {
+        (void)initialize(transfers);
+    }
+}
+
+/* --- Meeting a store --- */
+
+static struct origin_tally tally_of(const struct henge_transfers *transfers, uint64_t origin) {
+    struct origin_tally tally = {.origin = origin};
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        struct marker marker = peer->marker;
+        if (peer == transfers->self) { /* its marker may not have been announced yet */
+            marker.origin = transfers->creation.origin;
+            marker.standing = transfers->disk.standing;
+        }
+        if (peer->is_up) {
+            origin_tally_add(&tally, &marker);
+        }
+    }
+    return tally;
+}
+
+/* Returns a member of the store that prevails, or NULL if that is this member's own. */
+static const struct store_peer *find_better(const struct henge_transfers *transfers) {
+    const uint64_t own = transfers->creation.origin;
+    struct origin_tally best = tally_of(transfers, own);
+    const struct store_peer *found = NULL;
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        const uint64_t origin = peer->marker.origin;
+        if (peer == transfers->self || !peer->is_up || origin == ORIGIN_NONE || origin == own ||
+            origin == best.origin) {
+            continue;
+        }
+        const struct origin_tally tally = tally_of(transfers, origin);
+        if (origin_prevails(&tally, &best)) {
+            best = tally;
+            found = peer;
+        }
+    }
+    return found;
+}
+
+/* Nothing that it has concluded or witnessed in its own store holds in the other. */
+static void yield_to(struct henge_transfers *transfers, const struct store_peer *member) {
+    log_write(transfers->env->log, is_in_memory(transfers) ? HENGE_LOG_INFO : HENGE_LOG_WARN,
+              "%s belongs to the store %" PRIx64 ", but has met the store %" PRIx64
+              " on %s, which began separately. It joins that one: its copies are incomplete until "
+              "they have been fetched, and the owners merge its keys",
+              transfers->self->name, transfers->creation.origin, member->marker.origin,
+              member->name);
+    if (!MUTANT(STORES_MERGE_COMPLETE)) {
+        schedule_add(&transfers->schedule, CHORE_DROP_COMPLETE);
+    }
+    if (transfers->disk.id != 0) {
+        disk_change_store(&transfers->disk, transfers->self->generation);
+    }
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        witness_adopt(transfers, transfers->peers.all[i], 0);
+    }
+    set_origin(transfers, member->marker.origin);
+}
+
+void creation_step(struct henge_transfers *transfers, bool is_requested) {
+    if (is_requested) {
+        transfers->creation.answer = initialize(transfers);
+        transfers->creation.must_answer = true;
+    }
+    /* The state file must name the store's owners, or this member could later be alone in it. */
+    if (transfers->roster.is_pending) {
+        return;
+    }
+    const struct store_peer *better = find_better(transfers);
+    if (belongs_to_store(transfers)) {
+        /* The check of a disk comes first, since it may be refused. */
+        if (better != NULL && disk_is_admitted(&transfers->disk)) {
+            yield_to(transfers, better);
+        }
+    } else if (better != NULL) {
+        set_origin(transfers, better->marker.origin);
+    } else {
+        create_if_configured(transfers);
+    }
+}
+
+/* --- Reporting --- */
+
+static void describe_wait(const struct henge_transfers *transfers, uint32_t founders,
+                          struct henge_condition_state *state) {
+    const uint32_t wanted = transfers->env->config->topology_init_members;
+    if (founders < wanted) {
+        CONDITION_CAUSE(state,
+                        "no key is available, because a new store needs %u members "
+                        "(topology.init_members), and this one reaches %u, including itself",
+                        wanted, founders);
+        CONDITION_REMEDY(state, "if the cluster is new, start the other members and check their "
+                                "seeds; otherwise remove that setting, and let this member reach "
+                                "one that has the data");
+        return;
+    }
+    CONDITION_CAUSE(state,
+                    "no key is available, because %s has not met a member that belongs to a "
+                    "store, and no new store has been initialized",
+                    transfers->self->name);
+    CONDITION_REMEDY(state, "if the cluster is new, run 'henge init' on one member; if it has "
+                            "data, do not: check the seeds and the network, and start the members "
+                            "that have it");
+}
+
+void creation_report(struct henge_transfers *transfers) {
+    struct creation *creation = &transfers->creation;
+    struct henge_condition_state state = {0};
+    if (!belongs_to_store(transfers) && !is_in_memory(transfers)) {
+        const struct founders founders = founders_of(transfers);
+        if (!founders.has_store) {
+            describe_wait(transfers, founders.count, &state);
+        }
+    }
+    const uint64_t cause = state.cause[0] == '\0' ? 0 : hash64_text(state.cause);
+    struct store_call post = {
+        .operation = STORE_CONDITION, .condition = STORE_NOT_INITIALIZED, .texts = &state};
+    if (cause != creation->cause && store_call(transfers, &post) == HENGE_OK) {
+        creation->cause = cause;
+    }
+    struct store_call answer = {.operation = STORE_INITIALIZED, .initialized = creation->answer};
+    if (creation->must_answer) {
+        creation->must_answer = store_call(transfers, &answer) != HENGE_OK;
+    }
+}
+
+/* --- The public functions --- */
+
+enum henge_status henge_transfers_initialize(struct henge_transfers *transfers) {
+    const enum henge_status status = initialize(transfers);
+    subscription_signal(transfers->events); /* the next poll has work */
+    return status;
+}
+
+static enum henge_status ask_stores(struct henge_node *node, enum store_operation operation) {
+    struct store_call call = {.operation = operation};
+    struct control control = {.kind = CONTROL_STORE, .store = &call};
+    return node_call(node, &control);
+}
+
+enum henge_status henge_node_initialize_transfers(struct henge_node *node, unsigned timeout_ms) {
+    if (!node_enter(node)) {
+        return HENGE_STOPPED;
+    }
+    const uint64_t deadline_ns = env_now_ns(node_env(node)) + timeout_ms * NS_PER_MS;
+    enum henge_status status = ask_stores(node, STORE_INITIALIZE_BEGIN);
+    for (bool is_late = false; status == HENGE_TIMEOUT && !is_late;) {
+        service_pause(ANSWER_CHECK_NS);
+        is_late = env_now_ns(node_env(node)) >= deadline_ns;
+        status = ask_stores(node, is_late ? STORE_INITIALIZE_END : STORE_INITIALIZE_CHECK);
+    }
+    node_exit(node);
+    return status;
+}

@@ -1,0 +1,37 @@
+/* services/transfers/origin.h - the identity of the store to which a member belongs. It belongs to
+ * the thread of the store.
+ *
+ * Finding nobody with data proves nothing, since the members that have it may be out of reach. So
+ * a store begins on purpose, on one member, which chooses its *origin*. The others adopt that from
+ * its marker. Invariant: a member without an origin has no complete range.
+ *
+ * Members with different origins are *foreign* to each other: their copies say nothing about each
+ * other's writes. They share one ring, so they cannot stay apart. The members of the store that
+ * ranks lower give up their complete ranges, and adopt the other origin. That is always safe,
+ * because they keep their keys and their knowledge of holders. The rank only decides who pays. */
+#ifndef SERVICES_TRANSFERS_ORIGIN_H
+#define SERVICES_TRANSFERS_ORIGIN_H
+
+#include "core/node/stores/store_marker.h"
+
+/* The live members of one store whose disks have been accepted. */
+struct origin_tally {
+    uint64_t origin;
+    uint32_t members;
+    uint32_t running; /* those that have had all of their data since they started */
+};
+
+/* Returns a new origin. A later one is higher, and ORIGIN_UNNAMED is the oldest. */
+uint64_t origin_of(uint64_t wall_ms, uint64_t member, uint64_t generation);
+/* Counts the marker, if it is one of this store's. */
+void origin_tally_add(struct origin_tally *tally, const struct marker *marker);
+/* Returns whether the members of `other` must adopt the origin of `one`. */
+bool origin_prevails(const struct origin_tally *one, const struct origin_tally *other);
+
+/* A member that omits its origin cannot adopt another, so the others have to work with it. */
+static inline bool origin_is_foreign(uint64_t own, const struct marker *marker) {
+    return own != ORIGIN_NONE && marker->origin != ORIGIN_NONE && marker->origin != own &&
+           !marker->omits_origin;
+}
+
+#endif
