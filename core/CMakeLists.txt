@@ -10,14 +10,14 @@ henge_room(runtime
         roles/detector_role.c roles/gossip_control.c roles/gossip_role.c roles/io_receive.c
         roles/io_role.c roles/io_role_notify.c roles/key_spread.c roles/node_lifecycle.c roles/node_prefetch.c
         roles/messenger_io.c roles/placement_writer.c roles/role_loop.c roles/store_initialize.c roles/store_link.c
-        roles/store_record.c roles/topology_link.c
+        roles/store_departure.c roles/store_record.c roles/store_watch.c roles/topology_link.c
         health/condition_epochs.c health/condition_faults.c health/condition_posts.c
         health/application_conditions.c health/condition_readers.c health/condition_view_file.c
         health/condition_ownership.c health/condition_paths.c health/condition_transfers.c
         health/condition_inputs.c health/condition_network.c health/condition_rules.c
         health/conditions.c health/down_members.c health/health_report.c
         health/condition_releases.c health/condition_stops.c health/stop_facts.c
-        health/zone_balance.c
+        health/condition_keys.c health/zone_balance.c
         faults/fault_detector.c faults/link_report.c faults/probe_evidence.c faults/stalls.c
         faults/link_tally.c faults/serving.c faults/suppression.c faults/zones.c
         service/node_census.c service/node_hints.c service/node_topology.c service/service.c

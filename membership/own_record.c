@@ -31,6 +31,7 @@ static struct record *record_in_place(struct membership *membership, struct reco
     if (hides_choices && hidden == NULL) {
         return NULL;
     }
+    place_follow_weight(&membership->place, &membership->state, fields);
     place_apply(&membership->place, is_held(membership), fields);
     struct record *record = record_store_get(store, fields);
     if (record == NULL) {

@@ -34,7 +34,7 @@
  *     set-serving is_serving true | false
  *     report-check has_passed true | false, ttl_ms (0: the result does not expire)
  *     evict       name, [if_dead true]
- *     drain
+ *     drain       [force]
  *     activate
  *     init
  *     config                                  the settings in force, and where they came from

@@ -9,6 +9,7 @@
 #include "admin/common/json_tools.h"
 #include "admin/control/protocol.h"
 
+#include <henge/transfers.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -152,6 +153,10 @@ json_t *application_command(struct worker_context *context, const json_t *reques
         command = (struct callback){.name = "leave", .function = options->leave};
     } else if (strcmp(verb, "drain") == 0) {
         command = (struct callback){.name = "drain", .function = options->drain};
+        json_t *refusal = transfers_drain_refusal(context, request);
+        if (refusal != NULL) {
+            return refusal;
+        }
     }
     if (command.function == NULL) {
         json_t *reply =
@@ -163,6 +168,9 @@ json_t *application_command(struct worker_context *context, const json_t *reques
         command.context = options->context;
         application->command = command;
         status = callback_run(&application->command, COMMAND_MS, reason);
+    }
+    if (status == HENGE_OK && strcmp(verb, "drain") == 0 && json_flag(request, "force")) {
+        status = henge_node_force_drain(context->node);
     }
     if (status == HENGE_OK && strcmp(verb, "leave") == 0) {
         background_join_end(&context->join); /* an earlier `henge join` must not undo it */

@@ -4,6 +4,7 @@
 #include "admin/common/json_tools.h"
 #include "admin/control/protocol.h"
 
+#include <henge/transfers.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -300,9 +301,15 @@ json_t *change_report_check(struct worker_context *context, const json_t *reques
 }
 
 json_t *change_drain(struct worker_context *context, const json_t *request) {
-    (void)request;
-    enum henge_status status = henge_node_set_ring_state(context->node, HENGE_RING_DRAINING);
-    return status == HENGE_OK ? ring_setting_changed(context) : failed("drain", status);
+    const enum henge_status status =
+        json_flag(request, "force") ? henge_node_force_drain(context->node)
+                                    : henge_node_set_ring_state(context->node, HENGE_RING_DRAINING);
+    if (status != HENGE_OK) {
+        return failed("drain", status);
+    }
+    json_t *reply = ring_setting_changed(context);
+    json_put_bool(reply, "must_be_stopped", context->parts.application == NULL);
+    return reply;
 }
 
 json_t *change_activate(struct worker_context *context, const json_t *request) {

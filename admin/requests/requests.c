@@ -12,6 +12,7 @@
 #include "admin/load/load_metrics.h"
 #include "admin/requests/metrics_text.h"
 #include "admin/requests/node_changes.h"
+#include "admin/requests/transfers_drain.h"
 #include "admin/requests/stop_request.h"
 #include "admin/requests/transfers_init.h"
 #include "admin/requests/transfers_metric.h"
@@ -72,7 +73,7 @@ static const struct verb {
     {"init", .change = transfers_init_command},
     {"leave", .change = change_leave, .is_applications = true},
     {"set-meta", .change = change_set_meta},
-    {"set-weight", .change = change_set_weight},
+    {"set-weight", .change = transfers_weight_command},
     {"set-health", .change = change_set_health},
     {"set-serving", .change = change_set_serving},
     {"report-check", .change = change_report_check},

@@ -53,28 +53,51 @@ static struct drain_check check_drain(const struct henge_view *view) {
     return check;
 }
 
-json_t *transfers_drain_command(struct worker_context *context, const json_t *request) {
+/* Returns the reply if the ring cannot be read, and otherwise NULL. */
+static json_t *read_check(struct henge_node *node, struct drain_check *check_out) {
     struct henge_reader *reader;
     const struct henge_view *view;
-    const enum henge_status status = henge_reader_create(context->node, "drain", &reader);
+    const enum henge_status status = henge_reader_create(node, "drain", &reader);
     if (status != HENGE_OK) {
         return control_error(henge_status_text(status), "cannot read the ring; try again");
     }
     henge_reader_begin(reader, &view);
-    const struct drain_check check = check_drain(view);
+    *check_out = check_drain(view);
     henge_reader_end(reader);
     henge_reader_destroy(reader);
-    if (!check.has_transfers) {
-        return NULL;
+    return NULL;
+}
+
+static json_t *refusal(const char *verb, const struct drain_check *check) {
+    return control_error(
+        henge_status_text(HENGE_REFUSED),
+        "%s: each key needs %zu owners, but only %zu would remain; add a member "
+        "first%s",
+        verb, check->replicas, check->remaining,
+        check->remaining > 0 ? ", or run 'henge drain --force' to accept fewer copies" : "");
+}
+
+json_t *transfers_drain_refusal(struct worker_context *context, const json_t *request) {
+    struct drain_check check = {.has_transfers = false};
+    json_t *error = read_check(context->node, &check);
+    if (check.replicas > 0 && (!json_flag(request, "force") || check.remaining == 0)) {
+        return refusal(json_text(request, "verb", ""), &check);
     }
-    if (strcmp(json_text(request, "verb", ""), "drain") != 0) {
-        return change_activate(context, request);
+    return error;
+}
+
+json_t *transfers_drain_command(struct worker_context *context, const json_t *request) {
+    struct drain_check check = {.has_transfers = false};
+    json_t *error = read_check(context->node, &check);
+    if (error != NULL || !check.has_transfers) {
+        return error;
     }
-    if (check.replicas > 0) {
-        return control_error(henge_status_text(HENGE_REFUSED),
-                             "drain: each key needs %zu owners, but only %zu would remain; add a "
-                             "member first",
-                             check.replicas, check.remaining);
-    }
-    return change_drain(context, request);
+    return strcmp(json_text(request, "verb", ""), "drain") == 0 ? change_drain(context, request)
+                                                                : change_activate(context, request);
+}
+
+json_t *transfers_weight_command(struct worker_context *context, const json_t *request) {
+    const bool is_zero = json_number(request, "weight", -1) == 0;
+    json_t *error = is_zero ? transfers_drain_refusal(context, request) : NULL;
+    return error != NULL ? error : change_set_weight(context, request);
 }

@@ -25,9 +25,11 @@ static bool leave_would_move_keys(struct henge_node *node) {
         return true; /* staying is the choice that loses nothing */
     }
     henge_reader_begin(reader, &view);
+    const bool is_handing_off = atomic_load_explicit(&node->is_handing_off, memory_order_relaxed);
     const bool would = henge_view_epoch(view) == 0 && henge_view_installed_version(view) == 0 &&
                        henge_members_by_slot(view, henge_view_self(view), &self) == HENGE_OK &&
-                       self.status != HENGE_LEFT && self.ring_state != HENGE_RING_DRAINING &&
+                       self.status != HENGE_LEFT &&
+                       (self.ring_state != HENGE_RING_DRAINING || is_handing_off) &&
                        (self.weight > 0 || henge_member_is_reduced(&self));
     henge_reader_end(reader);
     henge_reader_destroy(reader);

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "core/background/kept_placement.h"
+#include "membership/departure.h"
 #include "core/runtime/registry.h"
 #include "core/background/seed_names.h"
 #include <string.h>
@@ -97,7 +98,8 @@ void maintenance_collect(struct henge_node *node, struct node_facts *facts) {
     facts->is_accepted = counter_get(&gossip->counters.is_joined) != 0;
     facts->is_first_start = membership_is_first_start(gossip->membership);
     facts->weight = own.weight;
-    facts->is_draining = self->record->ring_state == HENGE_RING_DRAINING;
+    facts->is_draining = membership_departure(gossip->membership).is_draining;
+    facts->has_withdrawn = membership_departure(gossip->membership).has_withdrawn;
     facts->tokens = tokens_of(gossip);
     kept_placement_collect(node, &facts->placement);
     facts->peers_count =

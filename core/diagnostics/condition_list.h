@@ -46,7 +46,7 @@
     SERVICE(NOT_INITIALIZED, not_initialized, CRITICAL, BY_REPLICA, \
             .hold_ms = FAILOVER_HOLD_MS, .is_obsolete = has_topology) \
     NODE(DISKS_FULL, disks_full, CRITICAL) \
-    SERVICE(KEYS_UNAVAILABLE, keys_unavailable, CRITICAL, BY_TOPOLOGY, \
+    NODE(KEYS_UNAVAILABLE, keys_unavailable, CRITICAL, BY_TOPOLOGY, \
             .hold_ms = FAILOVER_HOLD_MS) \
     NODE(KEYS_UNRECOVERABLE, keys_unrecoverable, CRITICAL) \
     NODE(DELETIONS_LOST, deletions_lost, CRITICAL) \
@@ -74,9 +74,11 @@
     NODE(LINKS_LOSSY, links_lossy, WARNING) \
     NODE(DISKS_SLOW, disks_slow, WARNING) \
     NODE(MEMBERS_SUSPECT, members_suspect, WARNING, UNSTABLE, .log_after_ms = ROUTINE_MS) \
+    NODE(ENGINE_STALLED, engine_stalled, WARNING, UNSTABLE) \
     NODE(DATA_INCOMPLETE, data_incomplete, WARNING, UNSTABLE, .log_after_ms = ROUTINE_MS) \
     NODE(MEMBERS_DOWN, members_down, WARNING) \
     NODE(REMOVALS_WITHHELD, removals_withheld, WARNING) \
+    NODE(TOO_FEW_OWNERS, too_few_owners, WARNING, .hold_ms = UNBALANCED_HOLD_MS) \
     NODE(DRAINED, drained, WARNING, .hold_ms = DRAINED_HOLD_MS) \
     NODE(PLACEMENT_KEPT, placement_kept, WARNING) \
     SERVICE(ZONE_MISMATCH, zone_mismatch, WARNING, BY_TOPOLOGY) \

@@ -24,6 +24,14 @@ struct recent_count {
     uint64_t count, until_ns;
 };
 
+/* condition_keys.h */
+struct key_inputs {
+    double unavailable;        /* the share of the keys, in the store that has the most */
+    char impaired[128];        /* the owners that cause that: "n1, n2" */
+    uint32_t stalled;          /* live members with a store that has stopped polling */
+    uint32_t owners, replicas; /* of a store that has too few owners; otherwise both are 0 */
+};
+
 /* condition_transfers.h */
 struct transfer_inputs {
     bool has_seen_store;          /* in any member's record; otherwise nothing is sampled */
@@ -32,6 +40,7 @@ struct transfer_inputs {
     bool has_own_store;
     uint8_t own_percent;
     char own_blocker[HENGE_NAME_BYTES];
+    struct key_inputs keys;
     /* See the fields transfers_* of struct henge_stats. */
     counter members, members_incomplete, progress_percent, is_blocked;
     counter waiting_for[COUNTERS_OF(char[HENGE_NAME_BYTES])];

@@ -2,6 +2,7 @@
 #include "core/health/condition_rules.h"
 #include "core/health/condition_faults.h"
 #include "core/health/condition_inputs.h"
+#include "core/health/condition_keys.h"
 #include "core/health/down_members.h"
 #include "core/health/condition_network.h"
 #include "core/health/condition_ownership.h"

@@ -1,5 +1,6 @@
 /* core/health/condition_transfers.c - see condition_transfers.h. */
 #include "core/health/condition_transfers.h"
+#include "core/health/condition_keys.h"
 #include "core/health/condition_text.h"
 #include "core/health/down_members.h"
 #include "core/node/stores/store_rings.h"
@@ -160,8 +161,8 @@ void transfer_inputs_sample(struct henge_node *node, uint64_t now_ns) {
     const struct tally tally = tally_of(node);
     publish(node, &tally);
     inputs->view_number = view->number;
-    inputs->due_ns = now_ns + PAUSE_NS_PER_MEMBER * view->count;
-    if (tally.names.count > 0) { /* the cause shows the progress */
+    inputs->due_ns = now_ns + PAUSE_NS_PER_MEMBER * view->count + key_inputs_sample(node);
+    if (tally.names.count > 0 || inputs->keys.unavailable > 0) { /* the causes show numbers */
         node->conditions.report.conditions.is_current = false;
     }
 }

@@ -7,7 +7,9 @@
 #include "core/health/conditions.h"
 #include "core/faults/fault_detector.h"
 #include "core/faults/serving.h"
+#include "core/roles/store_departure.h"
 #include "core/roles/store_link.h"
+#include "core/roles/store_watch.h"
 #include "core/events/subscriptions.h"
 #include "core/roles/placement_writer.h"
 #include <string.h>
@@ -261,6 +263,8 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
         loop->key_id = key_spread_key_id(&role->keys, now_ns);
         fault_detector_step(node, now_ns);
         serving_step(node, now_ns);
+        const uint64_t departure_ns = store_departure_step(node, now_ns);
+        const uint64_t watch_ns = store_watch_step(node, now_ns);
         step_node(role, node, now_ns);
         const uint64_t publisher_ns =
             view_publisher_step(node, conditions_routing_fault(node), now_ns);
@@ -274,6 +278,7 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
         timer.deadline_ns = time_earlier(timer.deadline_ns, conditions_deadline(node));
         timer.deadline_ns = time_earlier(timer.deadline_ns, fault_detector_deadline(node));
         timer.deadline_ns = time_earlier(timer.deadline_ns, serving_deadline(node));
+        timer.deadline_ns = time_earlier(timer.deadline_ns, time_earlier(watch_ns, departure_ns));
         timer.deadline_ns = time_earlier(timer.deadline_ns, publisher_ns);
         role_loop_timer(loop, node->id, timer, now_ns);
     }

@@ -6,9 +6,11 @@
 #include "core/runtime/runtime_internal.h"
 #include "core/storage/ring_tally.h"
 #include "core/roles/role_loop.h"
+#include "core/roles/store_departure.h"
 #include "core/roles/store_initialize.h"
 #include "core/roles/store_record.h"
 #include "core/events/subscriptions.h"
+#include "membership/departure.h"
 #include "membership/wire/message.h"
 #include "ring/zone_risk.h"
 #include <inttypes.h>
@@ -119,6 +121,7 @@ static void record_rings(struct henge_node *node, struct store_link *link) {
 }
 
 void store_links_published(struct henge_node *node) {
+    store_departure_publish(node);
     for (struct store_link *link = node->store_links; link != NULL; link = link->next) {
         record_rings(node, link);
     }
@@ -318,6 +321,7 @@ static enum henge_status attach(struct henge_node *node, struct store_call *call
     (void)snprintf(link->role, sizeof(link->role), "%s", call->role);
     link->next = *place;
     *place = link;
+    store_departure_publish(node);
     record_rings(node, link);
     report_progress(node);
     membership_can_refill(node->gossip->membership, node->config.ring_await_data != 0);
@@ -452,6 +456,7 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         return store_initialize_call(node, call);
     case STORE_DETACH:
         if (call->marker == NULL) {
+            call->link->watch.is_stalled = false;
             (void)store_record_announce(node, call->link, "",
                                         now_ns); /* at worst a stale marker stays behind */
         }
@@ -466,7 +471,7 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         }
         break;
     case STORE_ANNOUNCE:
-        if (call->link->tally < 0) { /* the first marker brings the descriptor */
+        if (call->link->tally < 0) { /* a marker brings the descriptor, once there is one */
             call->link->tally = call->tally;
             tally_rings(node, call->link);
         }
@@ -476,6 +481,12 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
     case STORE_AWAIT_DATA:
         call->link->awaits_data = call->awaits_data;
         await_data(node);
+        break;
+    case STORE_LET_GO:
+        store_departure_let_go(node, call);
+        break;
+    case STORE_FORCE_DRAIN:
+        status = membership_force_drain(node->gossip->membership, now_ns);
         break;
     case STORE_CONDITION:
         call->link->conditions[call->condition] = *call->texts;

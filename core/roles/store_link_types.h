@@ -64,6 +64,8 @@ struct store_link {
     bool has_name_clash; /* another store had the same role and name */
     _Atomic bool has_input;
     _Atomic bool is_settled;        /* written by the store: no data has to move; relaxed */
+    _Atomic bool has_polled;        /* set by the store, and cleared by store_watch.c; relaxed */
+    _Atomic bool may_shrink_ring;   /* see struct departure; relaxed, and followed by a wake */
     _Atomic uint64_t recorded_view; /* rings are recorded up to and including this view */
 
     struct store_link *next;
@@ -93,6 +95,15 @@ struct store_link {
     char blocker[HENGE_NAME_BYTES];
     bool must_initialize;          /* the store has yet to take that request */
     enum henge_status initialized; /* its answer; HENGE_TIMEOUT until then */
+    struct {
+        uint64_t sample_ns;
+        uint32_t silent_samples;
+        bool is_stalled;
+    } watch; /* store_watch.c */
+    struct {
+        uint64_t short_ns; /* since when the next ring has had too few owners; 0: it has enough */
+        bool has_let_go;   /* see STORE_LET_GO */
+    } departure;           /* store_departure.c */
 };
 
 enum store_operation {
@@ -102,6 +113,8 @@ enum store_operation {
     STORE_GIVE,
     STORE_ANNOUNCE,
     STORE_AWAIT_DATA,
+    STORE_LET_GO,
+    STORE_FORCE_DRAIN, /* needs no link */
     STORE_CONDITION,
     STORE_PROGRESS,
     STORE_INITIALIZED,
@@ -145,6 +158,9 @@ struct store_call {
     bool awaits_data; /* AWAIT_DATA */
 
     enum henge_status initialized; /* INITIALIZED */
+    /* LET_GO: whether the store has finished a drain, or neither owns nor stores anything. The node
+     * answers whether the member is to leave, rather than to stay without a weight. */
+    bool has_let_go, is_leaving;
 
     /* CONDITION: the texts are empty if it does not hold. */
     enum store_condition condition;

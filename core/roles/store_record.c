@@ -21,6 +21,16 @@ static uint64_t common_arrived(const struct henge_node *node) {
     return first->arrived;
 }
 
+static void write_arrived(const struct henge_node *node, char text_out[ARRIVED_BYTES]) {
+    _Static_assert(sizeof(STORE_STALLED_VALUE) == ARRIVED_BYTES, "the pair has a fixed size");
+    (void)snprintf(text_out, ARRIVED_BYTES, "%016" PRIx64, common_arrived(node));
+    for (const struct store_link *link = node->store_links; link != NULL; link = link->next) {
+        if (link->watch.is_stalled) {
+            memcpy(text_out, STORE_STALLED_VALUE, ARRIVED_BYTES);
+        }
+    }
+}
+
 static void write_key(const struct store_link *link, char key_out[KEY_BYTES]) {
     (void)snprintf(key_out, KEY_BYTES, STORE_MARKER_PREFIX "%02" PRIu32, link->index);
 }
@@ -68,17 +78,26 @@ static enum henge_status publish_without_markers(struct henge_node *node, const 
                               : status;
 }
 
+bool store_record_may_change(const struct henge_node *node) {
+    return membership_member(node->gossip->membership, 0)->status != HENGE_LEFT &&
+           counter_get(&node->gossip->counters.has_name_conflict) == 0;
+}
+
+enum henge_status store_record_publish(struct henge_node *node, uint64_t now_ns) {
+    char arrived[ARRIVED_BYTES];
+    write_arrived(node, arrived);
+    const enum henge_status status = publish_with_markers(node, arrived, now_ns);
+    return status == HENGE_FULL || status == HENGE_INVALID
+               ? publish_without_markers(node, arrived, now_ns)
+               : status;
+}
+
 enum henge_status store_record_announce(struct henge_node *node, struct store_link *link,
                                         const char *marker, uint64_t now_ns) {
-    char arrived[ARRIVED_BYTES];
     char before[STORE_MARKER_BYTES];
-    (void)snprintf(arrived, sizeof(arrived), "%016" PRIx64, common_arrived(node));
     memcpy(before, link->marker, sizeof(before));
     (void)snprintf(link->marker, sizeof(link->marker), "%s", marker);
-    enum henge_status status = publish_with_markers(node, arrived, now_ns);
-    if (status == HENGE_FULL || status == HENGE_INVALID) {
-        status = publish_without_markers(node, arrived, now_ns);
-    }
+    const enum henge_status status = store_record_publish(node, now_ns);
     if (status != HENGE_OK) {
         memcpy(link->marker, before, sizeof(before));
     }

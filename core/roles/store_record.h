@@ -14,6 +14,10 @@ static inline void store_link_wake(struct store_link *link) {
     subscription_signal(link->events);
 }
 
+/* Returns false once the node has left, or has lost its name. */
+bool store_record_may_change(const struct henge_node *node);
+/* Updates the record from the links, of which there must be one. */
+enum henge_status store_record_publish(struct henge_node *node, uint64_t now_ns);
 /* Changes the marker and henge.arrived in one update of the record. An empty marker is removed. */
 enum henge_status store_record_announce(struct henge_node *node, struct store_link *link,
                                         const char *marker, uint64_t now_ns);

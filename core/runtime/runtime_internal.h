@@ -198,6 +198,7 @@ struct henge_node {
     struct subscriptions *subscriptions;
     struct store_link *store_links; /* one for each struct henge_transfers */
     uint32_t store_instances;
+    _Atomic bool is_handing_off; /* see struct departure; any thread may read it */
     struct broadcast_subscriber *broadcast_subscribers; /* messengers subscribed to broadcasts */
     struct henge_address named_seeds[HENGE_SEEDS_MAX];  /* the last join's explicit seeds */
     size_t named_seeds_count;                           /* 0 if it used the configured ones */

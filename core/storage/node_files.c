@@ -405,6 +405,15 @@ uint32_t node_files_peers(struct node_files *files, struct former_peer peers_out
     return count;
 }
 
+/* A restart must not repeat a drain or a weight of 0 that the node has withdrawn. */
+static void forget_departure(struct ring_settings *ring, const struct node_facts *facts) {
+    ring->is_draining &= facts->is_draining;
+    if (ring->has_weight && ring->weight == 0) {
+        ring->weight = facts->weight;
+        ring->has_weight = ring->weight != ring->weight_configured;
+    }
+}
+
 enum henge_status node_files_write(struct node_files *files, struct node_facts *facts,
                                    bool is_last) {
     struct failure failure = {.suffix = NULL};
@@ -412,6 +421,9 @@ enum henge_status node_files_write(struct node_files *files, struct node_facts *
     const bool is_early = runtime_clock_now(files->clock) < files->write_after_ns && !is_last;
     /* Earlier releases cannot read today's lists of owners and peers. */
     const bool keeps_lists = facts->is_first_start && !files->is_unused;
+    if (facts->has_withdrawn) {
+        forget_departure(&files->ring, facts);
+    }
     /* State that determines ownership is not delayed either, unless the disk is failing. */
     if (!is_early || !files->is_failing) {
         tokens_put(files, &facts->tokens, &failure);
@@ -421,6 +433,7 @@ enum henge_status node_files_write(struct node_files *files, struct node_facts *
             release_put(files, facts, &failure);
             owners_put(files, facts, &failure);
         }
+        ring_put(files, &failure);
     }
     if (failure.suffix == NULL && is_early) {
         return files->is_failing ? HENGE_SYSTEM : HENGE_OK;
@@ -433,7 +446,6 @@ enum henge_status node_files_write(struct node_files *files, struct node_facts *
     if (!keeps_lists) {
         peers_put(files, facts->peers, facts->peers_count, &failure);
     }
-    ring_put(files, &failure);
     return round_end(files, &failure);
 }
 

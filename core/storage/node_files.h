@@ -68,6 +68,7 @@ struct node_facts {
     struct saved_placement placement; /* written only if it exists */
     uint32_t weight;
     bool is_draining;
+    bool has_withdrawn; /* it has cancelled a drain or restored its weight by itself */
     struct former_peer peers[PEERS_FILE_MAX];
     uint32_t peers_count;
     /* Set by the caller to the installed ring in the file, or to NULL if it does not want a newer

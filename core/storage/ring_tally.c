@@ -51,3 +51,7 @@ void ring_tally_published(int fd, uint32_t count, bool in_thread) {
 void ring_tally_saved(int fd, uint32_t count) {
     (void)put(fd, SAVED, count);
 }
+
+void ring_tally_void(const char *path) {
+    (void)!truncate(path, SAVED * (off_t)sizeof(uint32_t));
+}

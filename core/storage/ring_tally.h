@@ -19,5 +19,8 @@ int ring_tally_open(const char *path, bool *was_even_out);
 void ring_tally_published(int fd, uint32_t count, bool in_thread);
 /* The store's thread. Not synced: losing this count only costs a handoff of everything. */
 void ring_tally_saved(int fd, uint32_t count);
+/* The store's thread. Makes the counts differ until the next ring_tally_saved. It needs no space on
+ * the disk, and no descriptor. */
+void ring_tally_void(const char *path);
 
 #endif

@@ -45,11 +45,16 @@
  *   still owned.
  * - Answer reads only where henge_transfers_has. Elsewhere a missing key is unknown, not absent.
  *
- * With ring.await_data = yes, a new member is JOINING until it has its data. To remove a member,
+ * With ring.await_data = yes, a new member is JOINING until it has its data, and one whose weight
+ * drops to 0, by a call or by its health, is DRAINING until it has handed off. To remove a member,
  * make it DRAINING (henge_node_set_ring_state) and wait for DRAINED. A member that dies or leaves
  * without a drain counts as a holder until it returns or is evicted (henge_node_evict). Set a
  * data_dir, so that all this survives a restart. An engine that writes with quorums should also set
- * has_quorum_writes. docs/transfers.md and docs/quorums.md have the details.
+ * has_quorum_writes.
+ *
+ * If drains, weights or health would leave fewer owners than replicas, enough members withdraw
+ * those changes by themselves, and none gives up its data meanwhile. docs/transfers.md and
+ * docs/quorums.md have the details.
  *
  * One application thread at a time may use a struct henge_transfers, except where a function says
  * "Any thread". */
@@ -124,7 +129,8 @@ enum henge_transfer_event_type {
      * the writes that are accepted after the event has been taken. */
     HENGE_TRANSFER_DELETE,
     /* This member is DRAINING, and the next owners have all of its keys. Stop accepting writes and
-     * leave promptly: after a further ring change, the others would wait for it again. */
+     * leave promptly: after a further ring change, the others would wait for it again. A member
+     * that is DRAINING only because its weight has dropped to 0 does not get this event. */
     HENGE_TRANSFER_DRAINED
 };
 
@@ -209,7 +215,8 @@ HENGE_PUBLIC int henge_transfers_fd(const struct henge_transfers *transfers);
 
 /* Processes membership changes and messages from other members, and reports this member's progress
  * to them. Afterwards, take the events with henge_transfers_next. An early call does no harm. Other
- * members wait for this one's answers, so keep polling even when nothing is being fetched.
+ * members wait for this one's answers, so keep polling even when nothing is being fetched. After
+ * about five seconds without a call, this copy stops counting for health and for stop checks.
  *
  * now_ns is the application's monotonic clock. After a ring change, a call syncs one file in
  * data_dir, and takes time in proportion to the change: with 1000 members, a few milliseconds for
@@ -290,6 +297,12 @@ HENGE_PUBLIC bool henge_transfers_sees_majority(const struct henge_transfers *tr
  * waiting, the log names the members. O(members). [wait-free] */
 HENGE_PUBLIC size_t henge_transfers_waits_for(struct henge_transfers *transfers,
                                               uint16_t *slots_out, size_t room);
+
+/* Makes the node DRAINING, like henge_node_set_ring_state, but lets the drain finish even if fewer
+ * owners than replicas remain, as long as one does. Every key then has fewer copies, and the
+ * condition too_few_owners says so. That holds until the ring state is set again or the node
+ * restarts. Any thread. See henge/node.h for status codes. [may block, about a millisecond] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_force_drain(struct henge_node *node);
 
 #ifdef __cplusplus
 }

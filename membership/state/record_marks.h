@@ -18,6 +18,9 @@
 #include "henge/versions.h"
 #include "membership/state/record.h"
 
+/* The metadata key that every member with a store (henge/transfers.h) has. */
+#define RECORD_STORE_KEY "henge.arrived"
+
 enum health_mark {
     MARK_HEALTH = 0x3,     /* enum henge_health; 3 counts as FAILING */
     MARK_REDUCED = 0x4,    /* weight or vnodes are lowered because of it */

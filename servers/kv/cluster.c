@@ -158,8 +158,8 @@ static bool is_disk_refused(const struct cluster *cluster) {
 /* Leaving would move the keys away, and a restart would move them back. With a refused disk, henge
  * has already left, unless the name now belongs to another disk. */
 bool cluster_stays_in_ring(struct cluster *cluster) {
-    return is_disk_refused(cluster) ||
-           (cluster->transfers != NULL && cluster_find(cluster, 0).state == HENGE_RING_ACTIVE);
+    return is_disk_refused(cluster) || (cluster->transfers != NULL && !cluster->has_drained &&
+                                        cluster_find(cluster, 0).state != HENGE_RING_JOINING);
 }
 
 /* From here on, this process rejects gossip-mode requests, and the replica admits fenced ones.

@@ -46,6 +46,7 @@ static enum henge_status announce(struct henge_transfers *transfers, const struc
         }
         roster_own_marker(transfers, marker);
         transfers->announced.arrived = arrived;
+        transfers->announced.has_tally = call.tally >= 0;
         transfers->announced.at_ns = transfers->now_ns;
     }
     return status;
@@ -171,7 +172,8 @@ bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook)
     const bool has_new_disk = mark_disk(transfers, &marker);
     if (mark_shortfall(transfers, shortfall, &marker) || has_new_majority || has_new_disk ||
         marker.digest != self->marker.digest || marker.is_clear != self->marker.is_clear ||
-        marker.origin != self->marker.origin || arrived != transfers->announced.arrived) {
+        marker.origin != self->marker.origin || arrived != transfers->announced.arrived ||
+        transfers->announced.has_tally != (transfers->saving.tally >= 0)) {
         has_advertised = announce(transfers, &marker, arrived) == HENGE_OK;
     }
     struct store_call call = {

@@ -3,7 +3,9 @@
  *
  *     a JOINING member   becomes ACTIVE when all joining members have their ranges
  *     a DRAINING member  may leave when all next owners have their ranges and it owes them nothing
- *     an ACTIVE member   deletes what it does not own when that has been true for keep_ms */
+ *     an ACTIVE member   deletes what it does not own when that has been true for keep_ms
+ *
+ * Neither of the last two happens if the next ring cannot spare the member (departure.c). */
 #include "services/transfers/transfers_internal.h"
 
 /* An event can come before the view that shows the change. */
@@ -191,6 +193,7 @@ static void decide(struct henge_transfers *transfers, const struct outlook *outl
         .is_calm = self->state == HENGE_RING_ACTIVE && is_steady && outlook->has_next &&
                    !outlook->is_moving,
         .is_waiting = outlook->is_waiting,
+        .lacks_successors = departure_lacks_successors(transfers),
         .has_surplus = holdings_have_surplus(&transfers->holdings),
         .is_draining = self->state == HENGE_RING_DRAINING,
         .has_handed_off =
@@ -271,6 +274,7 @@ static uint64_t step(struct henge_transfers *transfers, bool is_soon) {
     const uint64_t exchange_ns = exchange_step(transfers);
     is_soon |= own_marker_step(transfers, &outlook);
     decide(transfers, &outlook);
+    departure_step(transfers);
     report_step(transfers);
     is_soon |= transfers->progress.may_fetch && !transfers->inquiries.is_planned &&
                transfers->inquiries.can_open;
@@ -284,6 +288,7 @@ enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64
     if (read_events(transfers, &had_events) == HENGE_STOPPED) {
         return HENGE_STOPPED;
     }
+    atomic_store_explicit(&transfers->link->has_polled, true, memory_order_relaxed);
     transfers->now_ns = now_ns > transfers->now_ns ? now_ns : transfers->now_ns;
     roster_publish_majority(transfers);
     transfers->progress.was_idle = !had_events && now_ns < transfers->schedule.idle_until_ns &&

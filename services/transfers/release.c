@@ -38,7 +38,7 @@ static void decide_drain(struct release *release, const struct release_facts *fa
                          uint64_t now_ns) {
     release->clear_ns = facts->is_informed ? release->clear_ns : now_ns;
     const bool is_drained = facts->has_handed_off && !facts->is_waiting &&
-                            release->is_clear_known &&
+                            !facts->lacks_successors && release->is_clear_known &&
                             now_ns - release->clear_ns >= CLEAR_SPREADS_NS;
     if (!facts->is_draining) {
         release->drain = DRAIN_NONE;
@@ -52,13 +52,18 @@ bool release_decide(struct release *release, const struct release_facts *facts, 
     release->calm_ns = is_calm ? time_earlier(release->calm_ns, now_ns) : TIME_NEVER;
     const bool is_kept_long_enough =
         is_calm && !facts->is_waiting && now_ns - release->calm_ns >= release->keep_ns;
-    release->may_delete = is_kept_long_enough && release->is_quiesced && facts->has_surplus;
+    release->may_delete = is_kept_long_enough && release->is_quiesced && facts->has_surplus &&
+                          !facts->lacks_successors;
     decide_drain(release, facts, now_ns);
     return is_kept_long_enough;
 }
 
 void release_stop_deleting(struct release *release) {
     release->may_delete = false;
+}
+
+void release_cancel_drain(struct release *release) {
+    release->drain = DRAIN_NONE;
 }
 
 void release_report_drained(struct release *release) {

@@ -23,9 +23,10 @@ struct release {
 
 /* What a poll has found. */
 struct release_facts {
-    bool is_informed; /* the store would have noticed if an owner had restarted */
-    bool is_calm;     /* the member is ACTIVE, and no data has to move */
-    bool is_waiting;  /* for a next owner, to fetch its data or to say that it has */
+    bool is_informed;      /* the store would have noticed if an owner had restarted */
+    bool is_calm;          /* the member is ACTIVE, and no data has to move */
+    bool is_waiting;       /* for a next owner, to fetch its data or to say that it has */
+    bool lacks_successors; /* too few owners remain to take over its copies */
     bool has_surplus;
     bool is_draining;
     bool has_handed_off; /* its marker is clear, under a ring that has settled and has an owner */
@@ -49,6 +50,8 @@ void release_confirm_clear(struct release *release, bool is_clear);
 bool release_decide(struct release *release, const struct release_facts *facts, uint64_t now_ns);
 /* Nothing is deleted until the next decision. */
 void release_stop_deleting(struct release *release);
+/* The member is not to leave, so it gets no DRAINED. */
+void release_cancel_drain(struct release *release);
 void release_report_drained(struct release *release);
 
 void release_verify(const struct release *release);

@@ -70,7 +70,7 @@ static void report_state(struct henge_transfers *transfers) {
         }
         reason =
             transfers->holdings.owns[HENGE_RING_NEXT].count == 0
-                ? "no other member can take its keys; add one, or close this one without a drain"
+                ? "too few members can take its keys; add one, or close this one without a drain"
                 : "the next ring still gives it keys; install one without it";
     }
     log_write(transfers->env->log, HENGE_LOG_WARN, "%s cannot %s yet: %s%s", transfers->self->name,

@@ -177,7 +177,13 @@ struct reports {
 struct announced {
     uint64_t arrived;
     bool awaits_data; /* the node was asked to stay JOINING, or is configured to */
+    bool has_tally;   /* the node has the descriptor of the ring tally */
     uint64_t at_ns;   /* when the marker last changed */
+};
+
+/* departure.c: what the node has been told. */
+struct store_departure {
+    bool has_let_go;
 };
 
 /* progress.c: the outcome of the last poll. */
@@ -230,6 +236,7 @@ struct henge_transfers {
     struct saving saving;
     struct reports reports;
     struct announced announced;
+    struct store_departure departure;
     struct progress progress;
 };
 

@@ -51,6 +51,17 @@ static bool find_complete(struct henge_transfers *transfers, struct ranges *comp
             ranges_unite(complete, memory, &transfers->disk.claim));
 }
 
+/* Without the file or an even tally, the next start assumes the worst, which is safer than trusting
+ * an outdated file. A disk with an identity must not lose that. */
+static void distrust(struct henge_transfers *transfers, const struct data_file *file) {
+    char path[TALLY_PATH_BYTES];
+    if (transfers->disk.id == 0) {
+        (void)unlink(data_file_path(file, path));
+    }
+    ring_tally_void(tally_path_of(file, path));
+    transfers->saving.rings_number = 0;
+}
+
 static void save(struct henge_transfers *transfers) {
     char suffix[SUFFIX_BYTES];
     char path[DATA_PATH_BYTES];
@@ -73,19 +84,19 @@ static void save(struct henge_transfers *transfers) {
     memory_release(&transfers->memory, bytes, size, HENGE_MEMORY_CORE);
     ranges_clear(&complete, &transfers->memory);
     if (!is_saved) {
-        /* Without the file or its tally, the next start assumes the worst, which is safer than
-         * trusting an outdated one. A disk with an identity must not lose that. */
-        char tally_path[TALLY_PATH_BYTES];
-        (void)data_file_path(&file, path);
-        (void)unlink(transfers->disk.id == 0 ? path : tally_path_of(&file, tally_path));
+        distrust(transfers, &file);
         schedule_save_failed(&transfers->schedule, transfers->now_ns);
+    } else if (transfers->saving.tally < 0) { /* the disk was full at the start */
+        char tally_path[TALLY_PATH_BYTES];
+        bool was_even;
+        transfers->saving.tally = ring_tally_open(tally_path_of(&file, tally_path), &was_even);
     }
     if (!is_saved && !transfers->saving.has_failed) {
         char text[128];
         log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: cannot write %s: %s; retrying every second. Until that succeeds, a restart "
                   "forgets which members hold data",
-                  file.name, path, strerror_r(reason, text, sizeof(text)));
+                  file.name, data_file_path(&file, path), strerror_r(reason, text, sizeof(text)));
     }
     unsaved_files_note(&transfers->env->counters->unsaved, &transfers->saving.has_failed,
                        is_saved ? 0 : reason);
@@ -95,8 +106,9 @@ void state_file_step(struct henge_transfers *transfers) {
     if (transfers->schedule.save_ns <= transfers->now_ns) {
         save(transfers);
     }
-    /* A ring that moves a range is saved in the same poll; any other needs no saving. */
-    if (transfers->saving.tally >= 0 && !transfers->saving.has_failed &&
+    /* A ring that moves a range is saved in the same poll; any other needs no saving. The node
+     * counts the published ones only once it has the descriptor. */
+    if (transfers->announced.has_tally && !transfers->saving.has_failed &&
         transfers->saving.rings_number != transfers->rings.number) {
         transfers->saving.rings_number = transfers->rings.number;
         ring_tally_saved(transfers->saving.tally, transfers->saving.rings_number);

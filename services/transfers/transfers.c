@@ -9,9 +9,9 @@
  *   range at its next start. If the crash also prevents the record of that change (state_file.c),
  *   or data_dir could not be written at all, the writes accepted for new ranges stay on that member
  *   until it owns them again or drains.
- * - A changed weight, zone or health takes effect in the current ring immediately, so the affected
- *   ranges have fewer complete replicas until they are fetched. With one replica they are
- *   incomplete meanwhile; drain the member instead.
+ * - A changed zone, or a weight or health that leaves the member some keys, takes effect in the
+ *   current ring immediately, so the affected ranges have fewer complete replicas until they are
+ *   fetched. With one replica they are incomplete meanwhile.
  * - If a holder is down and no owner is complete, for example because the last complete one has
  *   just lost the range, the surviving data is copied, but the range stays incomplete until that
  *   holder returns or is evicted.

@@ -48,6 +48,7 @@
  *     state_format.c   encodes and decodes what survives a restart
  *     state_file.c     saves that, and resumes from it
  *     shortfall.c      how much of the current ranges is complete
+ *     departure.c      whether there are enough successors, and whether the member is to leave
  *     report.c         reports what blocks progress
  *     own_marker.c     advertises that progress in the marker
  *     progress.c       henge_transfers_poll: input, output, drains and deletes
@@ -312,6 +313,12 @@ struct shortfall {
     const struct store_peer *blocker; /* a dead holder that the others wait for, or NULL */
 };
 struct shortfall shortfall_of(const struct henge_transfers *transfers);
+
+/* departure.c */
+/* Returns whether this member is out of a next ring that cannot spare it. */
+bool departure_lacks_successors(const struct henge_transfers *transfers);
+/* Call this after release_decide. */
+void departure_step(struct henge_transfers *transfers);
 
 /* report.c */
 /* Passes it to the node, if it has changed. */

@@ -79,7 +79,8 @@ static void verify_claims(const struct henge_transfers *transfers) {
     complete_verify(transfers);
 }
 
-/* Data is given up only if every next owner is up, has its ranges, and is owed nothing. */
+/* Data is given up only if there are enough next owners, and each is up, has its ranges, and is
+ * owed nothing. */
 static void verify_release(const struct henge_transfers *transfers) {
     const struct release *release = &transfers->release;
     if (!release->may_delete && release->drain != DRAIN_DONE) {
@@ -87,6 +88,9 @@ static void verify_release(const struct henge_transfers *transfers) {
     }
     ASSERT(!disk_is_in_doubt(&transfers->disk));
     ASSERT(henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]) > 0);
+    ASSERT(!departure_lacks_successors(transfers));
+    /* The node must know of a finished drain, or it could still withdraw it. */
+    ASSERT(release->may_delete || transfers->departure.has_let_go);
     ASSERT(release->may_delete || !transfers->self->is_in_ring[HENGE_RING_NEXT]);
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];

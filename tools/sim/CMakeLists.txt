@@ -64,7 +64,7 @@ add_library(sim_history STATIC
     history/directed.c history/history.c history/random_shape.c history/settings.c
     history/directed_store.c history/store/engine.c history/store/gate.c history/store/procedures.c
     history/directed_quorum.c history/store/copies.c history/store/former_members.c
-    history/store/empty_servers.c history/store/growth.c history/store/outages.c
+    history/store/departures.c history/store/empty_servers.c history/store/growth.c history/store/outages.c
     history/store/repairs.c history/store/requests.c history/store/store.c
     history/operator/episodes.c history/operator/maintenance.c
     history/judge/checks.c history/judge/judge.c

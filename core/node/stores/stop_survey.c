@@ -50,11 +50,13 @@ static void survey_member(struct stop_survey *survey, const struct view_member *
     member->is_present = member->is_alive && facts->has_answered(facts->context, record);
     const bool is_serving =
         member->is_present && record_is_serving(record) && ring_slot_is_serving(up, slot);
-    member->is_usable = is_serving && sees_majority(record);
+    const bool is_polling = !record_has_stalled_store(record);
+    member->is_usable = is_serving && is_polling && sees_majority(record);
     member->problem = !member->is_live      ? "down"
                       : !member->is_alive   ? "suspected"
                       : !member->is_present ? "did not answer"
                       : !is_serving         ? "not serving"
+                      : !is_polling         ? "its storage engine has stalled"
                       : !member->is_usable  ? "sees no majority"
                                             : NULL;
 }

@@ -36,7 +36,7 @@ struct candidate {
     const char *problem;         /* why it does not count toward some quorum, or NULL */
     bool is_live;                /* ALIVE or SUSPECT */
     bool is_alive, is_present;   /* ALIVE; and it has answered */
-    bool is_usable;              /* present and serving */
+    bool is_usable;              /* present, serving and polling */
     bool is_owner;               /* in a layout */
     /* By ring: a bit for each enum henge_ring_which in which it counts toward quorums. */
     uint8_t complete[VIEW_RINGS_MAX];

@@ -96,3 +96,8 @@ void record_markers(const struct record *record, struct markers *markers_out) {
         }
     }
 }
+
+bool record_has_stalled_store(const struct record *record) {
+    const char *arrived = record_metadata_get(record, STORE_ARRIVED_KEY);
+    return arrived != NULL && strcmp(arrived, STORE_STALLED_VALUE) == 0;
+}

@@ -14,6 +14,7 @@
 #define CORE_NODE_STORES_STORE_MARKER_H
 
 #include "base/hash.h"
+#include "membership/state/record_marks.h"
 #include <stdbool.h>
 
 enum {
@@ -27,9 +28,10 @@ enum {
 enum { ORIGIN_NONE = 0, ORIGIN_UNNAMED = 1 /* any store that began without an identity */ };
 
 #define STORE_MARKER_PREFIX "henge.store."
-#define STORE_ARRIVED_KEY "henge.arrived"
-
-struct record;
+#define STORE_ARRIVED_KEY RECORD_STORE_KEY
+/* The value of that pair while a store has stopped polling. It is as long as a fingerprint, so it
+ * always fits, and as a hexadecimal number it is 0, which stands for no ring. */
+#define STORE_STALLED_VALUE "store-is-stalled"
 
 /* Whether a store with has_quorum_writes may use its data (services/transfers/disk.h). */
 enum standing {
@@ -85,5 +87,7 @@ void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]
 bool marker_read(const char *text, struct marker *marker_out);
 /* Reads the markers of all roles. */
 void record_markers(const struct record *record, struct markers *markers_out);
+/* Returns whether a store of the member has stopped polling, so that its markers are outdated. */
+bool record_has_stalled_store(const struct record *record);
 
 #endif

@@ -1,7 +1,9 @@
 /* place.c - see place.h. */
 #include "membership/protocol/lifecycle/place.h"
+#include "base/mutant.h"
 #include "membership/protocol/lifecycle/resumption.h"
 #include "membership/state/record_marks.h"
+#include <string.h>
 
 void place_init(struct ring_place *place, const struct node_state *state,
                 const struct membership_settings *settings) {
@@ -14,7 +16,8 @@ void place_init(struct ring_place *place, const struct node_state *state,
                                  .drains_without_place =
                                      own->ring_state == HENGE_RING_DRAINING && must_ask,
                                  .awaits_data = awaits_data,
-                                 .starts_joining = awaits_data};
+                                 .starts_joining = awaits_data,
+                                 .is_weightless = own->weight == 0};
 }
 
 bool place_may_be_resumed(const struct ring_place *place, const struct node_state *state) {
@@ -40,8 +43,26 @@ void place_want(struct ring_place *place, const struct node_state *state, uint8_
     place->drains_without_place = wanted == HENGE_RING_DRAINING && !state->owners->is_placed &&
                                   (place->drains_without_place || is_shown_joining(state));
     note_data(place, state);
-    place->is_choosing_tokens = place->starts_joining = false;
+    place->is_choosing_tokens = place->starts_joining = place->is_forced = false;
+    place->hands_off &= wanted != HENGE_RING_JOINING;
     place->wanted = wanted;
+}
+
+static bool is_in_ring(const struct ring_place *place, const struct node_state *state) {
+    return !is_shown_joining(state) && !place->awaits_data && !place->drains_without_place;
+}
+
+void place_follow_weight(struct ring_place *place, const struct node_state *state,
+                         const struct record_fields *fields) {
+    if (fields->weight > 0) {
+        place->last_weight = fields->weight;
+        place->last_vnodes = fields->vnodes;
+        place->hands_off = false;
+    } else if (!place->is_weightless) {
+        place->hands_off = place->can_refill && !state->owners->is_placed &&
+                           is_in_ring(place, state) && !MUTANT(WEIGHT_DROPS_BEFORE_HANDOFF);
+    }
+    place->is_weightless = fields->weight == 0;
 }
 
 void place_await_data(struct ring_place *place, const struct node_state *state, bool awaits_data) {
@@ -62,7 +83,7 @@ void place_lost(struct ring_place *place, const struct node_state *state) {
     }
     place->drains_without_place = place->wanted == HENGE_RING_DRAINING;
     place->awaits_data |= place->wanted == HENGE_RING_ACTIVE && place->can_refill;
-    place->has_resumed = false;
+    place->has_resumed = place->hands_off = false;
 }
 
 void place_predecessor_left(struct ring_place *place, const struct node_state *state) {
@@ -108,6 +129,28 @@ static void inherit_placement(const struct ring_place *place, const struct node_
     }
 }
 
+static bool has_store(const struct record_fields *fields) {
+    for (uint16_t i = 0; i < fields->metadata_count; i++) {
+        if (fields->metadata[i].key_bytes == strlen(RECORD_STORE_KEY) &&
+            memcmp(fields->metadata[i].key, RECORD_STORE_KEY, strlen(RECORD_STORE_KEY)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A restart with weight 0 is a drop too. The store may not be open yet, so the predecessor's record
+ * has to say whether there is one. */
+static void resume_handoff(struct ring_place *place, const struct record_fields *former) {
+    const bool awaits_data =
+        place->starts_joining || place->can_refill || place->drains_without_place;
+    if (place->is_weightless && former->weight > 0 && awaits_data && has_store(former)) {
+        place->hands_off = !MUTANT(WEIGHT_DROPS_BEFORE_HANDOFF);
+        place->last_weight = former->weight;
+        place->last_vnodes = former->vnodes;
+    }
+}
+
 void place_resume(struct ring_place *place, const struct node_state *state,
                   const struct record_fields *former, struct record_fields *fields) {
     const bool has_tokens = has_place(former) ||
@@ -123,6 +166,7 @@ void place_resume(struct ring_place *place, const struct node_state *state,
         place_tokens_chosen(place);
     }
     if (has_place(former)) {
+        resume_handoff(place, former);
         place->awaits_data = place->drains_without_place = false;
         place->has_resumed = true;
     }
@@ -145,6 +189,9 @@ void place_tokens_chosen(struct ring_place *place) {
 }
 
 static uint8_t ring_state_of(const struct ring_place *place, bool is_held) {
+    if (place->hands_off) {
+        return HENGE_RING_DRAINING;
+    }
     const bool is_joining = is_held || place->is_choosing_tokens || place->awaits_data;
     return is_joining && place->wanted == HENGE_RING_ACTIVE ? HENGE_RING_JOINING : place->wanted;
 }
@@ -160,6 +207,9 @@ void place_apply(const struct ring_place *place, bool is_held, struct record_fie
     fields->ring_state = ring_state_of(place, is_held);
     if (place->drains_without_place) {
         fields->weight = 0;
+    } else if (place->hands_off) {
+        fields->weight = place->last_weight;
+        fields->vnodes = place->last_vnodes;
     }
     if (place_hides_choices(place, fields)) {
         fields->choices = &others[fields->choices_bytes == 1 && fields->choices[0] == others[0]];
@@ -170,14 +220,16 @@ void place_apply(const struct ring_place *place, bool is_held, struct record_fie
 static bool is_outdated(const struct ring_place *place, const struct node_state *state,
                         bool is_held) {
     const struct record *own = member_own(state)->record;
+    const bool shows_no_weight =
+        place->drains_without_place || (place->is_weightless && !place->hands_off);
     return node_state_is_active(state) && (own->ring_state != ring_state_of(place, is_held) ||
-                                           (place->drains_without_place && own->weight > 0));
+                                           (shows_no_weight && own->weight > 0));
 }
 
 bool place_step(struct ring_place *place, const struct node_state *state, bool is_held) {
     /* The record decides nothing in such a ring, but an application may copy the weight from it. */
-    if (state->owners->is_placed && place->drains_without_place) {
-        place->drains_without_place = false;
+    if (state->owners->is_placed && (place->drains_without_place || place->hands_off)) {
+        place->drains_without_place = place->hands_off = false;
         return node_state_is_active(state);
     }
     return is_outdated(place, state, is_held);

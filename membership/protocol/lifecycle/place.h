@@ -6,6 +6,9 @@
  *     ACTIVE      ACTIVE          JOINING, until it has its tokens and its data
  *     DRAINING    DRAINING        DRAINING with weight 0, which is in neither ring
  *
+ * Nor can a weight that drops to 0 take away keys whose next owners lack their data. If the
+ * application can hand it off, the node is DRAINING with its last weight until that is done.
+ *
  * A node gains a place only by becoming ACTIVE, or by taking over its predecessor's
  * (resumption.h). It loses its place when the cluster goes on without it. Both forms of DRAINING
  * hand off their data. docs/lifecycle.md has
@@ -26,6 +29,12 @@ struct ring_place {
     bool can_refill;    /* membership_can_refill */
     uint8_t claimed_labels; /* membership_claim_labels */
     bool has_resumed;       /* it took over its predecessor's place, and has not lost it since */
+
+    bool is_weightless;                /* the owner or the node's health asks for weight 0 */
+    uint16_t last_weight, last_vnodes; /* before that; 0: it has never had a weight */
+    bool hands_off;                    /* it still shows those */
+    bool is_forced;                    /* its drain may leave too few owners */
+    bool has_withdrawn;                /* membership_withdraw_departure has ever been called */
 };
 
 /* If settings->self is JOINING, the node becomes ACTIVE once it has its data. */
@@ -37,6 +46,9 @@ bool place_may_be_resumed(const struct ring_place *place, const struct node_stat
 
 /* Sets the ring state that the owner wants. */
 void place_want(struct ring_place *place, const struct node_state *state, uint8_t wanted);
+/* Call this with the weight and vnodes that the node asks for, before each place_apply. */
+void place_follow_weight(struct ring_place *place, const struct node_state *state,
+                         const struct record_fields *fields);
 /* Sets whether the application's data is still missing. */
 void place_await_data(struct ring_place *place, const struct node_state *state, bool awaits_data);
 /* The cluster has taken this node out of its rings. */

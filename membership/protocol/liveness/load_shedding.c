@@ -62,8 +62,14 @@ static uint32_t percent_due(const struct load_shedding *shedding, const struct n
     if (shedding->health == HENGE_HEALTHY || shedding->weight == 0 || !may_shed(state)) {
         return ALL;
     }
-    return shedding->health == HENGE_SLOW ? state->settings.slow_percent
-                                          : state->settings.failing_percent;
+    const uint32_t percent = shedding->health == HENGE_SLOW ? state->settings.slow_percent
+                                                            : state->settings.failing_percent;
+    /* A node does not begin to leave a ring that cannot spare it. */
+    return percent == 0 && shedding->lacks_successors ? shedding->percent : percent;
+}
+
+void load_shedding_withdraw(struct load_shedding *shedding) {
+    shedding->percent = shedding->percent == 0 ? ALL : shedding->percent;
 }
 
 bool load_shedding_step(struct load_shedding *shedding, const struct node_state *state) {

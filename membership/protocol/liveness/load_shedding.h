@@ -23,12 +23,15 @@ struct load_shedding {
     uint8_t health;          /* enum henge_health, as reported by the application */
     uint8_t percent;         /* of its virtual nodes that the node keeps */
     uint16_t weight, vnodes; /* as set by the owner */
+    bool lacks_successors;   /* membership_set_lacks_successors */
     uint64_t check_ns;       /* when to reevaluate; TIME_NEVER while healthy */
 };
 
 void load_shedding_init(struct load_shedding *shedding, const struct record_fields *own);
 void load_shedding_set_health(struct load_shedding *shedding, const struct node_state *state,
                               enum henge_health health);
+/* Takes the keys back if the node has shed all of them. */
+void load_shedding_withdraw(struct load_shedding *shedding);
 /* True if `percent` has changed and the record must be republished. */
 bool load_shedding_step(struct load_shedding *shedding, const struct node_state *state);
 /* Lowers the owner's weight or vnodes in `fields`. Returns the marks for the record. */

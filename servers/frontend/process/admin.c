@@ -94,7 +94,7 @@ static enum henge_status leave(void *context, char *reason_out, size_t reason_by
     return HENGE_OK;
 }
 
-/* In gossip mode, one remaining member is enough. */
+/* In gossip mode, the operator interface has checked the number of owners. */
 static enum henge_status change_state(const struct server_admin *admin, enum henge_ring_state state,
                                       char *reason_out, size_t reason_bytes) {
     const uint32_t replicas = admin->replicas;

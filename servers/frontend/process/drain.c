@@ -52,6 +52,19 @@ static void report(struct drain *drain, struct henge_topology *topology, uint64_
         now + (elapsed_ns < REPORT_INTERVAL_MAX_NS ? elapsed_ns : REPORT_INTERVAL_MAX_NS);
 }
 
+static void log_refusal(void) {
+    server_log(HENGE_LOG_WARN, "stopping without a drain, because the cluster has no member to "
+                               "spare; this member keeps its keys");
+}
+
+bool drain_watch_gossip(struct henge_reader *reader) {
+    const bool goes_on = is_draining(reader);
+    if (!goes_on) {
+        log_refusal();
+    }
+    return goes_on;
+}
+
 bool drain_watch(struct drain *drain, struct henge_node *node, struct henge_reader *reader,
                  struct henge_replica *replica, uint64_t now) {
     if (now < drain->check_ns || !is_draining(reader)) {
@@ -63,9 +76,7 @@ bool drain_watch(struct drain *drain, struct henge_node *node, struct henge_read
     /* Withdraw the request first, or a join could start the drain of a member that is exiting. */
     if (drain->refusals >= REFUSALS_MAX &&
         henge_node_set_ring_state(node, HENGE_RING_ACTIVE) == HENGE_OK) {
-        server_log(HENGE_LOG_WARN,
-                   "stopping without a drain, because the cluster has no member to spare; "
-                   "this member keeps its keys");
+        log_refusal();
         return false;
     }
     if (now >= drain->report_ns) {

@@ -1,7 +1,6 @@
-/* drain.h - watches a drain that SIGTERM has begun under a managed topology. Use it on the thread
- * that polls shard 0.
+/* drain.h - watches a drain that SIGTERM has begun. Use it on the thread that polls shard 0.
  *
- * A topology never goes below its replica count. When several members drain together, as in a
+ * A cluster never goes below its replica count. When several members drain together, as in a
  * shutdown of the whole cluster, the last ones are refused, and have to stop with their keys. */
 #ifndef SERVERS_FRONTEND_PROCESS_DRAIN_H
 #define SERVERS_FRONTEND_PROCESS_DRAIN_H
@@ -19,4 +18,6 @@ void drain_begin(struct drain *drain, uint64_t now);
  * if it has withdrawn a refused one, after which the member has to stop. */
 bool drain_watch(struct drain *drain, struct henge_node *node, struct henge_reader *reader,
                  struct henge_replica *replica, uint64_t now);
+/* The same in gossip mode, where the node withdraws the drain by itself. */
+bool drain_watch_gossip(struct henge_reader *reader);
 #endif

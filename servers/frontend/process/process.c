@@ -184,6 +184,10 @@ static void supervise(struct process *process, uint64_t now) {
                      process->member.replica, now)) {
         begin_stop(process);
     }
+    if (process->state == PROCESS_DRAINING && is_in_gossip_mode(process) &&
+        !drain_watch_gossip(worker->loop.reader)) {
+        begin_stop(process);
+    }
 }
 
 /* Runs one loop iteration. Returns HENGE_OK unless the backend has stopped or failed. */

@@ -2,7 +2,7 @@
 set(DATA_ORACLE_SOURCES
     application.c data_dir.c directed.c faults.c handoffs.c liveness.c member.c network.c older.c
     only.c safety.c scenario.c tally.c trace.c view.c world.c writes.c
-    quorum/requests.c quorum/copies.c quorum/losses.c)
+    quorum/requests.c quorum/copies.c quorum/departures.c quorum/losses.c)
 foreach(name application disks epochs faults fetches gray gray_check history joiners liveness
         messages mistakes model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
@@ -91,7 +91,7 @@ henge_sim_test(data_oracle_walks TIER ci
     PROGRAM data_oracle ARGUMENTS --directed random_walk --seed 101 --seeds ${seeds})
 # Without a mutant, every directed scenario must pass.
 set(scenarios "")
-foreach(file handoffs.c replica/directed.c replica/expiry.c replica/leases.c replica/lists.c replica/pages.c
+foreach(file handoffs.c quorum/departures.c replica/directed.c replica/expiry.c replica/leases.c replica/lists.c replica/pages.c
         replica/rebuilds.c)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
     file(READ ${file} text)

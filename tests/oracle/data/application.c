@@ -2,6 +2,7 @@
 #include "tests/oracle/data/application.h"
 #include "services/transfers/verify.h"
 #include "tests/oracle/data/data_dir.h"
+#include "tests/oracle/data/faults.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/quorum/requests.h"
 #include "tests/oracle/data/quorum/copies.h"
@@ -229,14 +230,14 @@ static void on_delete(struct member *member, const struct henge_transfer_event *
 
 static void on_drained(struct member *member) {
     trace(member, "DRAINED");
-    if (!member->should_drain) {
+    if (!member->should_drain && !member->may_drain) {
         fail(FAILURE_API, "%s got DRAINED, but is not draining", member->name);
         return;
     }
     for (uint32_t key = 0; key < KEYS; key++) {
         safety_erase(member, key, "DRAINED");
     }
-    member->is_retired = true;
+    member->is_retired = member->should_drain = true;
     member->is_witness = false;
     member_stop(member, application_drained_stop, NEVER);
 }
@@ -263,7 +264,12 @@ static void handle_events(struct member *member, uint64_t polled_view) {
 
 static void poll_transfers(struct member *member) {
     struct statuses statuses = view_statuses(member);
-    /* The operator repeats the drain after a restart, once the member is ACTIVE. */
+    /* The operator repeats the drain after a restart or a withdrawal, once the member is ACTIVE,
+     * unless careless drains have left too few others. */
+    if (member->should_drain && set_count(faults_staying()) < world.parameters.replicas) {
+        member->should_drain = false;
+        member->may_drain = true;
+    }
     if (member->should_drain && statuses.own_state == HENGE_RING_ACTIVE) {
         trace(member, "starts to drain");
         require(henge_node_set_ring_state(member->node, HENGE_RING_DRAINING),

@@ -19,12 +19,13 @@ struct directed {
     uint32_t removal_delay_ms; /* in gossip mode */
 };
 
-extern const struct directed handoff_scenarios[];  /* handoffs.c */
-extern const struct directed directed_scenarios[]; /* replica/directed.c */
-extern const struct directed lease_scenarios[];    /* replica/leases.c */
-extern const struct directed list_scenarios[];     /* replica/lists.c */
-extern const struct directed page_scenarios[];     /* replica/pages.c */
-extern const struct directed rebuild_scenarios[];  /* replica/rebuilds.c */
+extern const struct directed handoff_scenarios[];   /* handoffs.c */
+extern const struct directed departure_scenarios[]; /* quorum/departures.c */
+extern const struct directed directed_scenarios[];  /* replica/directed.c */
+extern const struct directed lease_scenarios[];     /* replica/leases.c */
+extern const struct directed list_scenarios[];      /* replica/lists.c */
+extern const struct directed page_scenarios[];      /* replica/pages.c */
+extern const struct directed rebuild_scenarios[];   /* replica/rebuilds.c */
 
 /* A mutant may derail a script, which does not count as catching the mutant. */
 extern bool directed_ignores_preconditions;

@@ -35,8 +35,7 @@ struct member *faults_pick_member(void) {
     return NULL;
 }
 
-/* The members that are not being drained. */
-static member_set staying(void) {
+member_set faults_staying(void) {
     member_set set = 0;
     for (uint32_t i = 0; i < world.stores_used; i++) {
         set |= world.members[i].should_drain ? 0 : set_of(i);
@@ -163,7 +162,7 @@ bool faults_may_change_ring(const struct member *witness) {
         return true;
     }
     const member_set roster = world_roster();
-    return (roster & ~staying()) == 0 && (roster & ~view_statuses(witness).active) == 0;
+    return (roster & ~faults_staying()) == 0 && (roster & ~view_statuses(witness).active) == 0;
 }
 
 void faults_join(struct member *member) {
@@ -175,9 +174,28 @@ void faults_join(struct member *member) {
     }
 }
 
+/* The operator sends the command once to several members, and does not count those that remain. */
+static void drain_carelessly(void) {
+    for (uint32_t count = 1 + roll(world.stores_used); count > 0; count--) {
+        struct member *member = faults_pick_member();
+        tally("members", "drained carelessly");
+        faults_drain_once(member);
+    }
+}
+
+void faults_drain_once(struct member *member) {
+    trace(member, "FAULT drain, whatever remains");
+    member->may_drain = true;
+    member_enter(member);
+    require(henge_node_set_ring_state(member->node, HENGE_RING_DRAINING),
+            "henge_node_set_ring_state");
+}
+
 static void drain(struct member *member) {
-    if (!member->should_drain && set_count(staying()) > STAYING_MIN &&
-        faults_may_change_ring(member)) {
+    if (world_keeps_quorums() && faults_may_change_ring(member) && roll(4) == 0) {
+        drain_carelessly();
+    } else if (!member->should_drain && set_count(faults_staying()) > STAYING_MIN &&
+               faults_may_change_ring(member)) {
         trace(member, "FAULT drain");
         member->should_drain = true;
         member->poll_due_ns = 0;
@@ -206,7 +224,7 @@ static void change_weight(struct member *member) {
     }
 }
 
-static void set_health(struct member *member, enum henge_health health) {
+void faults_set_health(struct member *member, enum henge_health health) {
     trace(member, "FAULT health: %s", henge_health_text(health));
     member_enter(member);
     require(henge_node_set_health(member->node, health), "henge_node_set_health");
@@ -214,7 +232,7 @@ static void set_health(struct member *member, enum henge_health health) {
 
 static void change_health(struct member *member) {
     if (faults_may_change_ring(member)) {
-        set_health(member, roll(2) == 0 ? HENGE_FAILING : (enum henge_health)roll(3));
+        faults_set_health(member, roll(2) == 0 ? HENGE_FAILING : (enum henge_health)roll(3));
     }
 }
 
@@ -324,6 +342,23 @@ void faults_inject(const struct fault *faults, uint32_t kinds) {
     }
 }
 
+/* Returns false if the member is leaving. A starting one serves after a bounded wait, whether or
+ * not it has joined. */
+static bool keep_as_owner(struct member *member) {
+    do {
+        world_run(500);
+    } while (!member->should_drain && member->state != MEMBER_SERVING);
+    if (member->should_drain) {
+        return false;
+    }
+    faults_set_health(member, HENGE_HEALTHY);
+    const struct statuses statuses = view_statuses(member);
+    if (statuses.own_weight == 0 || statuses.own_state == HENGE_RING_DRAINING) {
+        faults_set_weight(member, 1, true);
+    }
+    return true;
+}
+
 void faults_end(void) {
     const bool restores_health = roll(2) == 0;
     trace(NULL, "FAULTS END");
@@ -333,19 +368,19 @@ void faults_end(void) {
         member->paused_until_ms = member->stalled_until_ms = 0;
         member->start_ms = world.now_ms + roll(2000);
         if (restores_health && member->state == MEMBER_SERVING) {
-            set_health(member, HENGE_HEALTHY);
+            faults_set_health(member, HENGE_HEALTHY);
         }
     }
-    struct member *anchor = &world.members[__builtin_ctz(staying())];
-    /* A starting member serves after a bounded wait, whether or not it has joined. */
-    do {
-        world_run(500);
-    } while (anchor->state != MEMBER_SERVING);
-    set_health(anchor, HENGE_HEALTHY);
-    if (view_statuses(anchor).own_weight == 0) {
-        faults_set_weight(anchor, 1, true);
+    /* The operator makes sure that there are enough owners, or a drain would never finish. */
+    struct member *anchor = NULL;
+    for (uint32_t i = 0, owners = 0; i < world.stores_used && owners < world.parameters.replicas;
+         i++) {
+        if (keep_as_owner(&world.members[i])) {
+            anchor = anchor != NULL ? anchor : &world.members[i];
+            owners++;
+        }
     }
     if (world.installed_version > 0) {
-        install(anchor, roll(2) == 0 ? RING_PLAIN : RING_NONE, staying());
+        install(anchor, roll(2) == 0 ? RING_PLAIN : RING_NONE, faults_staying());
     }
 }

@@ -43,6 +43,11 @@ void faults_stall(struct member *member);
 void faults_cold_start(struct member *chosen);
 void faults_outlast_tombstones(struct member *member);
 void faults_join(struct member *member);
+/* The members that are not being drained. */
+member_set faults_staying(void);
+/* Unlike should_drain, this is not repeated if the member withdraws it or restarts. */
+void faults_drain_once(struct member *member);
+void faults_set_health(struct member *member, enum henge_health health);
 void faults_set_weight(struct member *member, uint32_t weight, bool is_configured);
 /* Returns a random time at which a fault that starts now ends. */
 uint64_t faults_end_ms(void);

@@ -17,10 +17,13 @@ enum { SETTLED_QUIET_MS = 4000, FINAL_QUIET_MS = 10000 };
 enum { STORAGE_DELAY_MS = 600000, STORAGE_TOLERANCE_MS = 20000 }; /* the policy's defaults */
 
 static const struct directed *directed;
+static bool is_directed_quorum;
 static uint32_t rounds_done, disk_kinds;
 
 bool scenario_direct(const char *name) {
-    directed = directed_find(handoff_scenarios, name);
+    directed = directed_find(departure_scenarios, name);
+    is_directed_quorum = directed != NULL;
+    directed = is_directed_quorum ? directed : directed_find(handoff_scenarios, name);
     return directed != NULL;
 }
 
@@ -216,6 +219,10 @@ static void run_directed(void) {
                                            .copy_ms = 100,
                                            .data_dir_percent = 100,
                                            .awaits_data = true};
+    if (is_directed_quorum) {
+        (void)scenario_set_declarers("all");
+        world.parameters.uses_quorums = world.parameters.is_fenced = true;
+    }
     if (form_cluster()) {
         settle();
         world.takes_writes = false;

@@ -100,6 +100,7 @@ struct member {
     bool is_powered_off; /* connections to it time out instead of being refused */
     bool has_other_salt; /* while it is misconfigured */
     bool should_drain;
+    bool may_drain;  /* it has been told to drain once, and may have withdrawn that */
     bool is_retired; /* it was drained, and its disk is gone, or it was given up */
     /* With --quorum. */
     bool declares_quorum;       /* in this process */

@@ -1,6 +1,7 @@
 /* fake_library.c - see fake_library.h. */
 #include "tests/unit/tools/fake_library.h"
 
+#include <henge/transfers.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -295,6 +296,10 @@ enum henge_status henge_node_set_ring_state(struct henge_node *node, enum henge_
     (void)node;
     atomic_store(&fake.ring_state, (unsigned)state);
     return (enum henge_status)atomic_load(&fake.set_status);
+}
+
+enum henge_status henge_node_force_drain(struct henge_node *node) {
+    return henge_node_set_ring_state(node, HENGE_RING_DRAINING);
 }
 
 enum henge_status henge_node_set_weight(struct henge_node *node, unsigned weight) {

@@ -12,7 +12,8 @@ henge_unit_test(test_default_tokens TIER ci
 henge_unit_test(test_places TIER ci
     SOURCES test_places.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK transfers simulation)
-set(quorum_sources test_creation.c test_old_disks.c test_quorum_writes.c test_retirement.c stores.c
+set(quorum_sources test_creation.c test_departures.c test_usable_copies.c
+    test_old_disks.c test_quorum_writes.c test_retirement.c stores.c
     ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
 henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transfers simulation)
 
@@ -20,6 +21,9 @@ henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transf
 if(HENGE_SANITIZE STREQUAL "")
     henge_test_program(quorum_mutants ${quorum_sources} ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c)
     henge_link_mutants(quorum_mutants transfers)
+    target_sources(quorum_mutants PRIVATE ${PROJECT_SOURCE_DIR}/core/roles/store_departure.c
+        ${PROJECT_SOURCE_DIR}/core/roles/store_watch.c
+        ${PROJECT_SOURCE_DIR}/membership/protocol/lifecycle/place.c)
     target_compile_definitions(quorum_mutants PRIVATE HENGE_MUTANTS=1)
     target_link_libraries(quorum_mutants PRIVATE simulation PkgConfig::CRITERION)
     set_target_properties(quorum_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
@@ -29,4 +33,8 @@ if(HENGE_SANITIZE STREQUAL "")
     henge_mutant_test(quorum RETIRED_BEFORE_REFILL retirement/a_removal_alone)
     henge_mutant_test(quorum RETIRED_DISK_READMITTED old_disks/a_retired_disk)
     henge_mutant_test(quorum SETTLED_IGNORES_HOLDERS old_disks/nothing_is_settled)
+    henge_mutant_test(quorum STALLED_STORE_COUNTS usable_copies/a_hung_engine)
+    henge_mutant_test(quorum DEPARTURE_NEVER_WITHDRAWN departures/just_enough)
+    henge_mutant_test(quorum RELEASED_WITHOUT_SUCCESSORS departures/without_await_data)
+    henge_mutant_test(quorum WEIGHT_DROPS_BEFORE_HANDOFF departures/a_weight_of_0)
 endif()

@@ -176,7 +176,7 @@ static void run_store(struct model_store *store) {
     struct pollfd wait = {.fd = henge_transfers_fd(store->transfers), .events = POLLIN};
     struct henge_transfer_event event;
     const uint64_t now_ns = hosts_now_ms() * NS_PER_MS;
-    if (store->due_ns > now_ns && poll(&wait, 1, 0) == 0) {
+    if (store->is_hung || (store->due_ns > now_ns && poll(&wait, 1, 0) == 0)) {
         return;
     }
     const enum henge_status status = henge_transfers_poll(store->transfers, now_ns, &store->due_ns);

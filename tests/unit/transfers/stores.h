@@ -11,6 +11,7 @@ struct model_store {
     struct henge_transfers *transfers; /* NULL: not open */
     uint64_t due_ns;
     bool is_stuck; /* its fetches never arrive */
+    bool is_hung;  /* it does not poll */
     bool is_drained;
     bool awaits_dead_sources;  /* fetches with a source that is down never arrive */
     bool follows_contract;     /* the same, unless enough other sources are complete */

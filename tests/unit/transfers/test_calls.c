@@ -71,7 +71,7 @@ Test(transfers_calls, a_member_joins_and_another_leaves, .timeout = CASE_LIMIT_S
         poll(wait, 2, 10);
     }
     cr_expect(henge_transfers_has(of_b, 0, 0));
-    cr_assert_eq(henge_node_set_ring_state(a, HENGE_RING_DRAINING), HENGE_OK);
+    cr_assert_eq(henge_node_force_drain(a), HENGE_OK);
     while (turn(of_a) != HENGE_TRANSFER_DRAINED) {
         cr_assert_lt(clock_monotonic_ns(), end_ns, "the drain does not end");
         turn(of_b);
@@ -316,7 +316,7 @@ Test(transfers_calls, a_drain_that_hangs_names_the_others, .timeout = CASE_LIMIT
     struct henge_node *a = nodes_start(runtime, &config, "a", NULL);
     struct henge_node *silent = nodes_start(runtime, &config, "silent", a);
     struct henge_transfers *transfers = transfers_of(a, NULL);
-    cr_assert_eq(henge_node_set_ring_state(a, HENGE_RING_DRAINING), HENGE_OK);
+    cr_assert_eq(henge_node_force_drain(a), HENGE_OK);
     cr_expect_not(run(&simulation, runtime, transfers, 50));
     cr_assert_eq(henge_node_set_weight(silent, 2), HENGE_OK);
     cr_expect_not(run(&simulation, runtime, transfers, 100));
@@ -332,10 +332,10 @@ Test(transfers_calls, the_last_member_cannot_drain_and_says_so, .timeout = CASE_
     struct henge_runtime *runtime = simulate(&simulation, &config);
     struct henge_node *a = nodes_start(runtime, &config, "a", NULL);
     struct henge_transfers *transfers = transfers_of(a, NULL);
-    cr_assert_eq(henge_node_set_ring_state(a, HENGE_RING_DRAINING), HENGE_OK);
+    cr_assert_eq(henge_node_force_drain(a), HENGE_OK);
     cr_expect_not(run(&simulation, runtime, transfers, 90));
     cr_expect_eq(simulation.lines, 1);
-    cr_expect(strstr(simulation.line, "no other member") != NULL, "%s", simulation.line);
+    cr_expect(strstr(simulation.line, "too few members") != NULL, "%s", simulation.line);
     henge_transfers_destroy(transfers);
     henge_runtime_destroy(runtime);
 }

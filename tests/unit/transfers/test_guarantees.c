@@ -351,6 +351,7 @@ Test(guarantees, workers_see_a_lost_range_before_the_next_poll) {
     struct henge_reader *reader;
     const struct henge_view *view;
     stores_begin(3);
+    hosts[1].config.ring_await_data = 0; /* so that a weight of 0 takes effect immediately */
     stores_start_all(2);
     cr_assert_eq(henge_reader_create(hosts[1].node, "worker", &reader), HENGE_OK);
     for (unsigned step = 0; step < 3; step++) { /* owned, lost, and regained without its writes */

@@ -313,7 +313,8 @@ Test(old_disks, nothing_is_settled_while_a_former_owner_has_data) {
 }
 
 Test(old_disks, nor_if_that_member_has_stopped_polling) {
-    form(3);
+    hosts[2].config.ring_await_data = 0; /* so that a weight of 0 takes effect immediately */
+    form(4);
     run(20 * SECOND);
     cr_assert_eq(settled_share(0), 1);
     struct henge_transfers *hung = stores[2][0].transfers;

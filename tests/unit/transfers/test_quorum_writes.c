@@ -87,6 +87,7 @@ Test(quorum_writes, a_range_that_is_lost_during_the_check_is_not_kept) {
     stores_stop(1);
     stores_wipe(2);
     start_empty(2, 0);
+    hosts[1].config.ring_await_data = 0; /* so that a weight of 0 takes effect immediately */
     start_with_disk(1, 0);
     stores[1][0].is_stuck = true;
     run(60 * SECOND);

@@ -91,10 +91,12 @@ static const char *managed_remark(const char *verb) {
     return NULL;
 }
 
-static void gossip_drain_remark_print(const char *name) {
-    printf("'henge wait --drained %s' on another member blocks until it has left\n"
-           "henged does not leave by itself, so stop it once its data has been handed off\n",
-           name);
+static void gossip_drain_remark_print(const json_t *reply) {
+    printf("'henge wait --drained %s' on another member blocks until it has left\n",
+           json_text(reply, "name", "NAME"));
+    if (json_flag(reply, "must_be_stopped")) {
+        printf("henged does not leave by itself, so stop it once its data has been handed off\n");
+    }
 }
 
 int command_ask_for_change(json_t *request, const char *done) {
@@ -113,7 +115,7 @@ int command_ask_for_change(json_t *request, const char *done) {
         if (remark != NULL && json_number(reply, "epoch", 0) != 0) {
             printf("managed topology: %s\n", remark);
         } else if (is_drain) {
-            gossip_drain_remark_print(json_text(reply, "name", "NAME"));
+            gossip_drain_remark_print(reply);
         }
         command_print_remarks(reply);
     }

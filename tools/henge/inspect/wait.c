@@ -205,9 +205,12 @@ static const char *why_not_left(const json_t *list, const char *name) {
     if (former != NULL) {
         return "is dead or was evicted, so its drain may be incomplete";
     }
-    return strcmp(json_text(member, "ring_state", ""), "draining") == 0
-               ? "is still draining; if it is a henged, stop it once its data has been handed off"
-               : "is not draining";
+    if (strcmp(json_text(member, "ring_state", ""), "draining") != 0) {
+        return "is not draining";
+    }
+    return json_object_get(json_object_get(member, "metadata"), "henge.arrived") != NULL
+               ? "is still draining; its log names the members that it is waiting for"
+               : "is still draining; if it is a henged, stop it once its data has been handed off";
 }
 
 /* Like members_missing, for --drained in gossip mode. */

@@ -177,6 +177,10 @@ static error_t change_parse(int key, char *argument, struct argp_state *state) {
         input->timeout_s = command_parse_seconds(state, "--timeout", argument, 60);
         return 0;
     }
+    if (key == 'f') {
+        json_put_bool(input->request, "force", true);
+        return 0;
+    }
     if (key == ARGP_KEY_ARG && change->take != NULL) {
         return change->take(input->request, argument, state);
     }
@@ -189,11 +193,18 @@ static error_t change_parse(int key, char *argument, struct argp_state *state) {
 int verb_change(int argc, char **argv) {
     static const struct argp_option timeout[] = {
         {"timeout", 't', "SECONDS", 0, "Give up after this long (1 to 60; default 5)", 0}, {0}};
+    static const struct argp_option force[] = {
+        {"force", 'f', NULL, 0,
+         "Drain a storage engine even if its keys are left with fewer owners than replicas", 0},
+        {0}};
     const struct change *change = changes;
     while (strcmp(change->verb, argv[0]) != 0) {
         change++;
     }
-    const struct argp argp = {.options = change->has_timeout ? timeout : NULL,
+    const bool is_drain = strcmp(change->verb, "drain") == 0;
+    const struct argp argp = {.options = change->has_timeout ? timeout
+                                         : is_drain          ? force
+                                                             : NULL,
                               .parser = change_parse,
                               .args_doc = change->arguments,
                               .doc = change->doc,

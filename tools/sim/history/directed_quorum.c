@@ -1,6 +1,7 @@
 /* tools/sim/history/directed_quorum.c - histories with a quorum store that consist of one kind of
  * outage. See script.h. */
 #include "tools/sim/history/script.h"
+#include "tools/sim/history/store/departures.h"
 #include "tools/sim/history/store/empty_servers.h"
 #include "tools/sim/history/store/former_members.h"
 #include "tools/sim/history/store/outages.h"
@@ -41,6 +42,8 @@ const struct script directed_quorum_scripts[] = {
     {"superseded", STORE_SHAPE(5), outage_supersede},
     {"lost-disk", STORE_SHAPE(4), outage_lose_disk},
     {"lost-in-drain", STORE_SHAPE(5), outage_lose_disk_in_drain},
+    {"too-many-depart", STORE_SHAPE(4), outage_depart_together},
+    {"hung-disk", STORE_SHAPE(5), outage_hang_disk},
     {"undone-join", STORE_SHAPE(5), outage_undo_join},
     {"empty-group", STORE_SHAPE(4), outage_start_empty_group},
     {"unanswered", STORE_SHAPE(4), outage_start_unanswered},

@@ -96,7 +96,7 @@ static bool power_off(struct member *member, const char *fault, uint64_t until_m
     return true;
 }
 
-static void empty_disk(struct member *member) {
+void losses_empty_disk(struct member *member) {
     if (power_off(member, "emptied", faults_end_ms())) {
         erase(member);
         member->starts = 0; /* so it gets an empty data_dir */
@@ -173,7 +173,7 @@ static void start_empty_group(struct member *member) {
 }
 
 const struct fault disk_faults[] = {
-    FAULT(empty_disk, 1, 1, 50),
+    FAULT(losses_empty_disk, 1, 1, 50),
     FAULT(restore_snapshot, 1, 1, 50),
     FAULT(replace_machine, 1, 1, 60),
     FAULT(evict_machine, 1, 1, 60),

@@ -18,5 +18,6 @@ void losses_opened(const struct member *member);
 /* What the operator does after henge has refused the disk of this member, which has stopped. */
 void losses_refused(struct member *member);
 void losses_end(void);
+void losses_empty_disk(struct member *member);
 
 #endif

@@ -2,6 +2,7 @@
 #include "tools/sim/history/store/outages.h"
 #include "base/assert.h"
 #include "tools/sim/history/operator/choices.h"
+#include "tools/sim/history/store/departures.h"
 #include "tools/sim/history/store/empty_servers.h"
 #include "tools/sim/history/store/former_members.h"
 #include "tools/sim/history/store/procedures.h"
@@ -195,6 +196,8 @@ static const struct outage {
                {outage_lose_disk_in_drain, 6, 4, CLUSTER_MEMBERS_MAX},
                {outage_start_empty_group, 6, 3, CLUSTER_MEMBERS_MAX - 3},
                {outage_start_unanswered, 3, 3, CLUSTER_MEMBERS_MAX - 1},
+               {outage_depart_together, 6, 3, OUTAGE_MEMBERS_MAX},
+               {outage_hang_disk, 3, 3, CLUSTER_MEMBERS_MAX},
                {outage_restart_all, 4, 3, CLUSTER_MEMBERS_MAX},
                {outage_restart_others, 12, 3, CLUSTER_MEMBERS_MAX}};
 

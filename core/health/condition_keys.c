@@ -1,0 +1,247 @@
+/* core/health/condition_keys.c - see condition_keys.h.
+ *
+ * A marker says how much of its ranges a store has, but not which. Owners that refill after a
+ * removal usually lack different ranges, so a partial copy counts as long as the range's other
+ * owners are up, and it is not waiting for a dead holder. */
+#include "core/health/condition_keys.h"
+#include "base/min_max.h"
+#include "core/health/condition_text.h"
+#include "core/node/stores/stop_survey.h"
+#include "core/runtime/runtime_internal.h"
+
+/* Keeps the walk over the ranges to a few percent of the gossip thread's time. */
+#define PAUSE_NS_PER_RANGE (5 * NS_PER_US)
+
+/* From worst to best. */
+enum copy { COPY_DOWN = 0, COPY_STALLED, COPY_EMPTY, COPY_BLOCKED, COPY_PARTIAL, COPY_COMPLETE };
+
+/* The stores that use one pair of rings. */
+struct store_kind {
+    int ring;          /* see store_rings.h */
+    uint32_t replicas; /* the fewest that a marker names; 0: there is no store */
+    bool has_quorums;
+};
+
+struct outage {
+    double share; /* of the keys */
+    uint64_t ranges_visited;
+    struct name_list owners; /* those that are impaired */
+};
+
+static const struct henge_view *gossip_view_of(const struct henge_node *node) {
+    const struct henge_view *view = view_set_current(&node->gossip->views);
+    return view != NULL && view->topology == NULL ? view : NULL;
+}
+
+static void find_kinds(const struct henge_view *view, struct store_kind kinds[VIEW_RINGS_MAX]) {
+    struct markers markers;
+    memset(kinds, 0, VIEW_RINGS_MAX * sizeof(*kinds));
+    for (uint32_t i = 0; i < view->count; i++) {
+        const struct view_member *member = view_member_at(view, i);
+        record_markers(member->record, &markers);
+        for (uint32_t k = 0; member->status != HENGE_LEFT && k < markers.count; k++) {
+            const struct marker *marker = &markers.all[k];
+            const int ring = view_ring_index(view, marker->role_id);
+            /* A store that has yet to be created has no keys. */
+            if (ring < 0 || marker->replicas == 0 || marker->origin == ORIGIN_NONE) {
+                continue;
+            }
+            struct store_kind *kind = &kinds[ring];
+            kind->ring = ring;
+            kind->has_quorums |= marker->disk != 0;
+            if (kind->replicas == 0 || marker->replicas < kind->replicas) {
+                kind->replicas = marker->replicas;
+            }
+        }
+    }
+}
+
+static enum copy copy_of_marker(const struct marker *marker) {
+    return marker->percent == 100 ? COPY_COMPLETE
+           : marker->percent == 0 ? COPY_EMPTY
+           : marker->blocker != 0 ? COPY_BLOCKED
+                                  : COPY_PARTIAL;
+}
+
+/* Nothing is known about an unlisted store, so it is not blamed. */
+static enum copy copy_of(const struct henge_view *view, int ring, uint32_t slot) {
+    const struct view_member *member = view_member_in_slot(view, slot);
+    struct markers markers;
+    if (member == NULL || member->status >= HENGE_DEAD) {
+        return COPY_DOWN;
+    }
+    if (record_has_stalled_store(member->record)) {
+        return COPY_STALLED;
+    }
+    const bool has_store = record_metadata_get(member->record, STORE_ARRIVED_KEY) != NULL;
+    enum copy copy = has_store ? COPY_COMPLETE : COPY_EMPTY;
+    record_markers(member->record, &markers);
+    for (uint32_t i = 0; i < markers.count; i++) {
+        const enum copy own = copy_of_marker(&markers.all[i]);
+        copy = view_ring_index(view, markers.all[i].role_id) == ring && own < copy ? own : copy;
+    }
+    return copy;
+}
+
+static uint32_t copies_needed(const struct store_kind *kind, uint32_t owners) {
+    return kind->has_quorums ? owners / 2 + 1 : 1;
+}
+
+static bool is_available(const struct store_kind *kind, const struct henge_route *route,
+                         const uint8_t *copies) {
+    uint32_t complete = 0, partial = 0, running = 0;
+    for (uint32_t i = 0; i < route->owners_count; i++) {
+        const enum copy copy = copies[route->owners[i].slot];
+        complete += copy == COPY_COMPLETE;
+        partial += copy == COPY_PARTIAL;
+        running += copy > COPY_STALLED;
+    }
+    return complete + (running == route->owners_count ? partial : 0) >=
+           copies_needed(kind, route->owners_count);
+}
+
+/* Fills `copies` for the slots of the ring, and returns those that are impaired. A next owner
+ * counts while it is fetching. */
+static struct name_list judge_owners(const struct henge_view *view, const struct store_kind *kind,
+                                     enum henge_ring_which which, uint8_t *copies) {
+    const struct henge_ring *ring = view_ring_at(view, kind->ring, which);
+    struct name_list impaired = {0};
+    size_t left = henge_ring_members_count(ring);
+    for (uint32_t slot = 0; left > 0 && slot < HENGE_NO_SLOT; slot++) {
+        const char *name = henge_ring_name(ring, slot);
+        if (name == NULL) {
+            continue;
+        }
+        const enum copy copy = copy_of(view, kind->ring, slot);
+        copies[slot] =
+            (uint8_t)(which == HENGE_RING_NEXT && copy > COPY_STALLED ? COPY_COMPLETE : copy);
+        if (copies[slot] != COPY_COMPLETE) {
+            name_list_add(&impaired, name);
+        }
+        left--;
+    }
+    return impaired;
+}
+
+static struct outage outage_in(const struct henge_view *view, const struct store_kind *kind,
+                               enum henge_ring_which which, uint8_t *copies) {
+    const struct henge_ring *ring = view_ring_at(view, kind->ring, which);
+    const uint32_t owners = min_of((uint32_t)henge_ring_members_count(ring), kind->replicas);
+    struct outage outage = {.owners = judge_owners(view, kind, which, copies)};
+    if (owners == 0 || outage.owners.count <= owners - copies_needed(kind, owners)) {
+        return outage;
+    }
+    outage.ranges_visited = henge_ring_points_count(ring);
+    for (size_t i = 0; i < outage.ranges_visited; i++) {
+        struct henge_ring_range range;
+        struct henge_route route;
+        if (filled_range_at(ring, i, &range) &&
+            henge_ring_owners(ring, range.until, kind->replicas, &route) == HENGE_OK &&
+            !is_available(kind, &route, copies)) {
+            outage.share += ((double)(range.until - range.after - 1) + 1) / 0x1p64;
+        }
+    }
+    return outage;
+}
+
+/* Only quorums involve the next ring. If out of memory, it finds none. */
+static struct outage worst_outage(const struct henge_node *node, const struct henge_view *view,
+                                  const struct store_kind kinds[VIEW_RINGS_MAX]) {
+    struct memory *memory = &node->runtime->memory;
+    struct outage worst = {0};
+    uint64_t visited = 0;
+    uint8_t *copies = memory_alloc(memory, HENGE_NO_SLOT, HENGE_MEMORY_CORE);
+    for (int i = 0; copies != NULL && i < VIEW_RINGS_MAX * RINGS; i++) {
+        const struct store_kind *kind = &kinds[i / RINGS];
+        const enum henge_ring_which which = (enum henge_ring_which)(i % RINGS);
+        if (kind->replicas > 0 && (which == HENGE_RING_CURRENT || kind->has_quorums)) {
+            const struct outage outage = outage_in(view, kind, which, copies);
+            visited += outage.ranges_visited;
+            worst = outage.share > worst.share ? outage : worst;
+        }
+    }
+    memory_release(memory, copies, HENGE_NO_SLOT, HENGE_MEMORY_CORE);
+    worst.ranges_visited = visited;
+    return worst;
+}
+
+static struct name_list stalled_members(const struct henge_view *view) {
+    struct name_list names = {0};
+    for (uint32_t i = 0; view != NULL && i < view->count; i++) {
+        const struct view_member *member = view_member_at(view, i);
+        if (member->status < HENGE_DEAD && record_has_stalled_store(member->record)) {
+            name_list_add(&names, member->record->name);
+        }
+    }
+    return names;
+}
+
+uint64_t key_inputs_sample(struct henge_node *node) {
+    const struct henge_view *view = gossip_view_of(node);
+    struct key_inputs *inputs = &node->conditions.inputs.transfers.keys;
+    struct store_kind kinds[VIEW_RINGS_MAX];
+    *inputs = (struct key_inputs){.stalled = stalled_members(view).count};
+    if (view == NULL) {
+        return 0;
+    }
+    find_kinds(view, kinds);
+    /* A member that runs alone, as on a developer's machine, is no mistake. */
+    for (int i = 0; i < VIEW_RINGS_MAX && view->count > 1; i++) {
+        const struct henge_ring *next = view_ring_at(view, i, HENGE_RING_NEXT);
+        if (kinds[i].replicas > 0 && henge_ring_members_count(next) < kinds[i].replicas) {
+            inputs->owners = (uint32_t)henge_ring_members_count(next);
+            inputs->replicas = kinds[i].replicas;
+        }
+    }
+    struct outage outage = worst_outage(node, view, kinds);
+    (void)snprintf(inputs->impaired, sizeof(inputs->impaired), "%.*s",
+                   (int)sizeof(inputs->impaired) - 1, name_list_finish(&outage.owners));
+    inputs->unavailable = outage.share;
+    return outage.ranges_visited * PAUSE_NS_PER_RANGE;
+}
+
+static const struct key_inputs *inputs_of(const struct henge_node *node) {
+    return &node->conditions.inputs.transfers.keys;
+}
+
+bool keys_unavailable_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return inputs_of(node)->unavailable > 0;
+}
+
+void keys_unavailable_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    CONDITION_CAUSE(out,
+                    "up to %.3g%% of the keys are unavailable, because too many of their owners "
+                    "are down, have stalled or lack their data: %s",
+                    100 * inputs_of(node)->unavailable, inputs_of(node)->impaired);
+    CONDITION_REMEDY(out, "restart those that are down or have stalled, with their data, and wait "
+                          "for the others to fetch theirs; stop no further member");
+}
+
+bool engine_stalled_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return inputs_of(node)->stalled > 0;
+}
+
+void engine_stalled_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    struct name_list names = stalled_members(gossip_view_of(node));
+    CONDITION_CAUSE(out,
+                    "the storage engine has stopped polling its transfers on %s, so its keys lack "
+                    "a replica",
+                    name_list_finish(&names));
+    CONDITION_REMEDY(out, "check the disk and the application there, and restart it if it has "
+                          "hung; stop no other member meanwhile");
+}
+
+bool too_few_owners_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return inputs_of(node)->replicas > 0;
+}
+
+void too_few_owners_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    CONDITION_CAUSE(out, "each key should have %u owners, but the next ring has only %u",
+                    inputs_of(node)->replicas, inputs_of(node)->owners);
+    CONDITION_REMEDY(out,
+                     "add members, or run 'henge activate' or 'henge set-weight' on those that "
+                     "own no keys");
+}

@@ -1,0 +1,144 @@
+/* tests/unit/transfers/test_departures.c - drains, weights of 0 and failing members leave enough
+ * owners, and hand off their data first. */
+#include "henge/henge.h"
+#include "tests/unit/transfers/quorum_stores.h"
+
+TestSuite(departures, .init = init, .fini = stores_end);
+
+static struct henge_member self_of(int host) {
+    struct henge_reader *reader;
+    const struct henge_view *view;
+    struct henge_member self;
+    cr_assert_eq(henge_reader_create(hosts[host].node, "test", &reader), HENGE_OK);
+    henge_reader_begin(reader, &view);
+    cr_assert_eq(henge_members_by_slot(view, henge_view_self(view), &self), HENGE_OK);
+    henge_reader_end(reader);
+    henge_reader_destroy(reader);
+    return (struct henge_member){.weight = self.weight, .ring_state = self.ring_state};
+}
+
+static bool shows(int host, enum henge_ring_state state, unsigned weight) {
+    return self_of(host).ring_state == state && self_of(host).weight == weight;
+}
+
+static bool has_kept_everything(int host) {
+    return shows(host, HENGE_RING_ACTIVE, 1) && !stores[host][0].is_drained &&
+           stores[host][0].deletes == 0;
+}
+
+static void drain(int host) {
+    cr_assert_eq(henge_node_set_ring_state(hosts[host].node, HENGE_RING_DRAINING), HENGE_OK);
+}
+
+static void set_weight(int host, unsigned weight) {
+    cr_assert_eq(henge_node_set_weight(hosts[host].node, weight), HENGE_OK);
+}
+
+Test(departures, just_enough_simultaneous_drains_are_withdrawn) {
+    form(4);
+    for (int host = 1; host < 4; host++) {
+        drain(host);
+    }
+    run(20 * SECOND);
+    cr_assert(has_kept_everything(1) && has_kept_everything(2));
+    cr_expect(stores[3][0].is_drained);
+}
+
+Test(departures, a_later_member_withdraws_if_an_earlier_one_cannot) {
+    form(4);
+    cr_assert_eq(henge_node_force_drain(hosts[1].node), HENGE_OK);
+    drain(2);
+    run(20 * SECOND);
+    cr_expect(stores[1][0].is_drained && has_kept_everything(2));
+}
+
+Test(departures, a_withdrawal_survives_a_restart) {
+    form(3);
+    drain(1);
+    set_weight(1, 0);
+    cr_assert_eq(henge_node_keep_ring_settings(hosts[1].node), HENGE_OK);
+    run(5 * SECOND);
+    start_empty(3, 0);
+    stores_settle();
+    restart(1, 0);
+    run(20 * SECOND);
+    cr_expect(shows(1, HENGE_RING_ACTIVE, 1));
+}
+
+Test(departures, the_last_owners_keep_their_weight_and_do_not_shed) {
+    form(3);
+    set_weight(1, 0);
+    run(10 * SECOND);
+    cr_assert(has_kept_everything(1));
+    cr_assert_eq(henge_node_set_health(hosts[2].node, HENGE_FAILING), HENGE_OK);
+    for (int i = 0; i < 100; i++) {
+        stores_run(100);
+        cr_assert(has_kept_everything(2));
+    }
+}
+
+Test(departures, without_await_data_a_weight_returns_before_anything_is_deleted) {
+    for (int host = 0; host < 3; host++) {
+        hosts[host].config.ring_await_data = 0;
+    }
+    stores_options.settle_ms = stores_options.keep_ms = 1;
+    form(3);
+    set_weight(1, 0);
+    cr_expect(shows(1, HENGE_RING_ACTIVE, 0));
+    run(10 * SECOND);
+    cr_assert(has_kept_everything(1));
+}
+
+Test(departures, a_forced_drain_finishes_and_health_warns) {
+    form(3);
+    cr_expect_not(has_cause(0, "too_few_owners", ""));
+    cr_assert_eq(henge_node_force_drain(hosts[2].node), HENGE_OK);
+    run(20 * SECOND);
+    cr_expect(stores[2][0].is_drained);
+    cr_expect(has_cause(0, "too_few_owners", "only 2"));
+}
+
+/* The last of four members has asked for weight 0, while the others' fetches are stuck. */
+static void expect_handoff(void) {
+    run(10 * SECOND);
+    cr_assert(shows(3, HENGE_RING_DRAINING, 1));
+    cr_expect_eq(stores_complete_share(3), 1);
+    set_stuck(false);
+    for (int host = 0; host < 3; host++) { /* which ends the fetches that were stuck */
+        restart(host, 3);
+    }
+    run(30 * SECOND);
+    cr_expect(shows(3, HENGE_RING_ACTIVE, 0));
+    cr_expect(!stores[3][0].is_drained && stores[3][0].deletes > 0);
+}
+
+Test(departures, a_weight_of_0_hands_off_first) {
+    form(4);
+    set_stuck(true);
+    set_weight(3, 0);
+    expect_handoff();
+}
+
+Test(departures, a_failing_member_hands_off_first) {
+    form(4);
+    set_stuck(true);
+    cr_assert_eq(henge_node_set_health(hosts[3].node, HENGE_FAILING), HENGE_OK);
+    expect_handoff();
+}
+
+Test(departures, a_restart_with_weight_0_hands_off_first) {
+    form(4);
+    set_stuck(true);
+    hosts[3].config.weight = 0;
+    restart(3, 0);
+    expect_handoff();
+}
+
+Test(departures, a_handoff_is_not_saved_as_a_drain) {
+    form(4);
+    set_stuck(true);
+    set_weight(3, 0);
+    cr_assert_eq(henge_node_keep_ring_settings(hosts[3].node), HENGE_OK);
+    restart(3, 0);
+    expect_handoff();
+}

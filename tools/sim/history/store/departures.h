@@ -1,0 +1,15 @@
+/* tools/sim/history/store/departures.h - outages (outages.h) in which copies stop being usable
+ * although their members keep running. */
+#ifndef TOOLS_SIM_HISTORY_STORE_DEPARTURES_H
+#define TOOLS_SIM_HISTORY_STORE_DEPARTURES_H
+
+#include "tools/sim/history/cluster/cluster.h"
+
+/* At the same moment, more members than the ring can spare drain, get weight 0 or report that they
+ * are failing. Enough of them must stay. */
+void outage_depart_together(struct cluster *cluster);
+/* A member's engine hangs, and the operator stops another one if ok-to-stop allows it. No key may
+ * lose its quorum. */
+void outage_hang_disk(struct cluster *cluster);
+
+#endif
