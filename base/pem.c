@@ -29,11 +29,15 @@ static const char *keep_blocks(char *text, size_t *size_out) {
         if (line[0] == '#') {
             continue;
         }
-        const bool begins = strstr(line, "-BEGIN ") != NULL, ends = strstr(line, "-END ") != NULL;
-        if ((begins || ends) && !is_boundary(line)) {
+        if ((strstr(line, "-BEGIN ") != NULL || strstr(line, "-END ") != NULL) &&
+            !is_boundary(line)) {
             return MISPLACED;
         }
-        if (is_in_block ? begins : ends) {
+        const bool begins = fnmatch("-----BEGIN *", line, 0) == 0;
+        const bool ends = fnmatch("-----END *", line, 0) == 0;
+        /* Such a line has the wrong dashes, perhaps because a word processor has replaced them. */
+        const bool is_garbled = !ends && strstr(line, "END CERTIFICATE") != NULL;
+        if (is_garbled || (is_in_block ? begins : ends)) {
             return DAMAGED;
         }
         if (begins || is_in_block) {

@@ -22,6 +22,8 @@ ENCODINGS = (lambda text: text.strip().encode(), lambda text: text.encode("utf-8
              lambda text: textwrap.indent(text, "    ").replace("\n", " \n").encode())
 MISLAID_PEM = (lambda text: text.replace("\n", "\\n"), lambda text: text.replace("\n", " "),
                lambda text: f'"{text.strip()}"\n', lambda text: text.strip() + text)
+GARBLED_PEM = (lambda text: "-" + text, lambda text: text.replace("-----END", "------END"),
+               lambda text: text.replace("-----", "\u2014\u2013"))
 
 
 def text_of(path):
@@ -72,6 +74,10 @@ def conversions(driver, server, tls, other):
         ca = save("ca", subprocess.check_output(command, shell=True))
         assert text_of(ca).count("BEGIN") == form(text_of(tls.ca)).count("BEGIN")
         expect(read_once(driver, server, ca=ca, cert=tls.cert, key=tls.key), "NOT_FOUND")
+
+    for form in GARBLED_PEM:
+        done = validate(server, {"ca": save("ca", text_of(other.ca) + form(text_of(tls.ca)))})
+        assert done.returncode == 2 and "damaged or truncated block" in done.stderr, done
 
     der = save("cert.der", openssl("x509", "-in", tls.cert, "-outform", "DER"))
     key = save("key.der", openssl("pkey", "-in", tls.key, "-outform", "DER"))
