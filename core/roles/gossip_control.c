@@ -571,7 +571,10 @@ static bool control_step(struct gossip_role *role, struct control *control, uint
     }
     const bool is_change =
         is_command && control->kind != CONTROL_MAINTAIN && control->kind != CONTROL_JOIN_REPORT;
-    control->result = is_change ? change(role, control, now_ns) : serve(control, now_ns);
+    const bool has_withdrawn = membership_unsupported_member(node->gossip->membership) != NULL;
+    control->result = !is_change      ? serve(control, now_ns)
+                      : has_withdrawn ? HENGE_REFUSED
+                                      : change(role, control, now_ns);
     return true;
 }
 

@@ -100,6 +100,8 @@ Test(releases, a_refused_upgrade_changes_no_list_and_gives_up_no_place) {
         cr_assert(attempt == 1 || host_join(2, 0, HOSTS_WAIT_MS) == HENGE_REFUSED);
         settle();
         cr_assert(has(2, "upgrade_refused"), "attempt %d", attempt);
+        cr_assert_eq(henge_node_set_ring_state(hosts[2].node, HENGE_RING_DRAINING), HENGE_REFUSED);
+        cr_assert_eq(henge_node_evict(hosts[2].node, "h5"), HENGE_REFUSED);
         (void)!henge_node_leave(hosts[2].node, 1000);
         host_stop(2);
         read_file(2, "owners", owners[1]);
