@@ -8,8 +8,7 @@
 
 enum { KEY_BYTES = 32, ARRIVED_BYTES = 17 };
 
-/* Older releases know only one pair per node, so it covers all stores that have the first one's
- * role. */
+/* A node has only one such pair, so it covers all stores that have the first one's role. */
 static uint64_t common_arrived(const struct henge_node *node) {
     const struct store_link *first = node->store_links;
     ASSERT(first != NULL);

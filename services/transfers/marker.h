@@ -15,8 +15,8 @@ void markers_read_unlisted(const struct store_unlisted *unlisted, uint32_t role_
                            struct markers *markers_out);
 /* Returns NULL if the member has no store of this name. */
 const struct marker *markers_find(const struct markers *markers, uint32_t name_id);
-/* Applications written for earlier releases may name their stores differently on every node. Those
- * stores pair in the order of creation. Returns the counterpart of the store `name_id`, or NULL. */
+/* An application may name its stores differently on every node. Those stores pair in the order of
+ * creation. Returns the counterpart of the store `name_id`, or NULL. */
 const struct marker *markers_pair_by_order(const struct markers *own, uint32_t name_id,
                                            const struct markers *other);
 

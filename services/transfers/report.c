@@ -178,10 +178,9 @@ static bool report_stall(struct henge_transfers *transfers, const char *owners) 
     return post(transfers, STORE_HANDOFF_STALLED, &stall);
 }
 
-/* A storage engine written for release 0.1.0 may serve only the ranges for which
- * henge_transfers_has is true, and so cannot hand off what it no longer owns. henge cannot
- * compensate: reporting such a range as complete would permit stale reads, and deleting it unread
- * could lose writes. */
+/* A storage engine that serves only the ranges for which henge_transfers_has is true cannot hand
+ * off what it no longer owns. henge cannot compensate: reporting such a range as complete would
+ * permit stale reads, and deleting it unread could lose writes. */
 static void report_handoffs(struct henge_transfers *transfers) {
     char names[sizeof(transfers->reports.stalled_owners)] = "";
     const struct store_peer *first = NULL;

@@ -82,8 +82,6 @@ static enum henge_status read_expiry(struct henge_shard *shard, struct henge_ope
     return status;
 }
 
-/* An older primary rejects an operation that has terms, even empty ones, so its update function
- * never sees a change. */
 static enum henge_status submit_change(struct henge_shard *shard,
                                        struct henge_operation *operation) {
     struct henge_terms terms = {.size_bytes = sizeof(terms)};
@@ -110,7 +108,6 @@ static void reading_block_completed(void *context, const struct henge_result *re
     finish(context, &own);
 }
 
-/* A primary that accepts terms but lacks blocks returns CODE_UNKNOWN_COMMAND. */
 static enum henge_status submit_block(struct henge_shard *shard, enum operation_kind kind,
                                       struct henge_operation *operation) {
     struct henge_terms terms = {.size_bytes = sizeof(terms)};

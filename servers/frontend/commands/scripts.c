@@ -21,7 +21,7 @@ const struct slice *scripts_key(const struct command *command) {
                                                                        : NULL;
 }
 
-/* The flag no-writes does not count, because an older primary ignores it. */
+/* Only the command decides. A script's flag no-writes does not count. */
 static bool is_read_only(const struct command *command) {
     const struct slice name = command->arguments[0];
     return resp_is_word(name, "eval_ro") || resp_is_word(name, "evalsha_ro");

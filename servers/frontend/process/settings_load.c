@@ -283,7 +283,7 @@ void settings_load(enum server_kind kind, int argc, char **argv,
     if (!options.validate || options.log_level > HENGE_LOG_WARN) {
         server_log_set_level(options.log_level, options.log_as_json);
     }
-    /* Earlier versions exit with 1 if a HENGE_* variable is invalid. */
+    /* The exit code is 1 if only HENGE_* variables are invalid. */
     if (loader.errors > 0) {
         exit(loader.errors > loader.library_errors || options.validate ? DAEMON_EXIT_USAGE
                                                                        : DAEMON_EXIT_FAILURE);

@@ -1,5 +1,5 @@
-/* plans.c - see plans.h. A command uses the oldest kind of operation that can express it, so that
- * it works in gossip mode and on older primaries whenever possible. */
+/* plans.c - see plans.h. A command uses the simplest kind of operation that can express it, so
+ * that it works in gossip mode whenever possible. */
 #include "servers/frontend/updates/plans.h"
 
 #include "servers/frontend/support/clock.h"

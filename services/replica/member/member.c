@@ -15,7 +15,7 @@ static bool take_event(struct henge_shard *shard, const struct henge_topology_ev
     switch (event->type) {
     case HENGE_TOPOLOGY_FETCH:
         /* After a crash, records in a storage without an identity would count as old records.
-         * Only a coordinator of 0.2.0 gives it ranges that early. */
+         * Only a record that 0.2.0 has stored gives it ranges that early. */
         if (replica->member.saved.disk_id != topology_disk_of(replica->member.topology).disk_id) {
             return false;
         }

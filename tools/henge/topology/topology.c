@@ -92,12 +92,12 @@ static const struct change {
     {"partition", NOTHING,
      "Converts the placement from a ring to partitions, while the cluster keeps serving. Most of "
      "the data moves, and members store both their old and their new ranges meanwhile; --dry-run shows how "
-     "much. Every member must run a release with partitions. The change can be aborted, but not undone once it has completed."},
+     "much. The change can be aborted, but not undone once it has completed."},
     {"rebalance", NOTHING,
      "Evens out the partitions over the zones and members, while the cluster keeps serving. Use it "
      "when 'henge status' recommends it. The moves start once every owner is up and no hold is "
-     "set; --dry-run shows how much data moves. It is refused if a member lacks the disk space or "
-     "runs an older release. 'henge topology abort' stops it, and moves nothing back."},
+     "set; --dry-run shows how much data moves. It is refused if a member lacks the disk space. "
+     "'henge topology abort' stops it, and moves nothing back."},
     {"hold", NOTHING,
      "Stops members that are down from being taken out automatically, until 'henge topology "
      "release'. Use it for maintenance longer than topology.out_after_s. Failover continues."},

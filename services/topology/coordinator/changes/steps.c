@@ -153,7 +153,7 @@ bool steps_switch(struct draft *draft, struct step_result *result_out) {
         row_copy(switched, partition, table_row(next, partition, next->partitions));
         result_out->has_switched = true;
     }
-    (void)begin_transits(record); /* an older coordinator may have amended the step */
+    (void)begin_transits(record); /* a coordinator without steps may have amended it */
     credit_receivers(draft, &rows);
     step_rows_close(&rows);
     tables[HENGE_RING_CURRENT] = tables[HENGE_RING_NEXT] = *switched;
