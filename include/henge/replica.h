@@ -334,8 +334,8 @@ struct henge_result {
      *   HENGE_SYSTEM       Their storage has failed, or their copies of the key are damaged.
      *   HENGE_INVALID      A key, value or reply exceeds the primary's limits, or the update
      *                      function has rejected the operation.
-     *   HENGE_UNSUPPORTED  The primary has no update function, its release lacks this kind or
-     *                      henge_terms, or some member does not support expiry.
+     *   HENGE_UNSUPPORTED  The primary has no update function, its release lacks this kind, or
+     *                      some member does not support expiry.
      *   HENGE_STALE        The key's version is not the if_version of henge_terms.
      *   HENGE_STOPPED      This replica has stopped. */
     enum henge_status status;
@@ -406,9 +406,7 @@ struct henge_terms {
     bool tracks_absence;
 };
 
-/* Like henge_shard_submit, and copies the terms too. If the primary's release lacks this function,
- * the operation fails with HENGE_UNSUPPORTED, even if the terms are empty. So use it also for an
- * update command that the update functions of such members do not know. [non-blocking] */
+/* Like henge_shard_submit, and copies the terms too. [non-blocking] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_shard_submit_with(struct henge_shard *shard, const struct henge_operation *operation,
                         const struct henge_terms *terms);
