@@ -103,6 +103,9 @@ static json_t *check(struct own_topology *own, const json_t *request, bool is_ma
     json_t *reply;
     if (status == HENGE_OK) {
         reply = report_json(&report, reason, &findings);
+        if (!is_managed) {
+            json_put_bool(reply, "reaches_majority", report.reaches_majority);
+        }
     } else if (status == HENGE_BUSY) {
         reply = json_pack("{sb sI}", "is_pending", true, "ticket", (json_int_t)ticket);
     } else {

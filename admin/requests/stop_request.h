@@ -17,7 +17,8 @@
 #include "admin/requests/own_topology.h"
 
 topology_function stop_request;
-/* The same in gossip mode, where "epoch" is 0. The server's thread, outside any section. */
+/* The same in gossip mode, where "epoch" is 0, and the reply also has "reaches_majority". The
+ * server's thread, outside any section. */
 json_t *gossip_stop_request(struct own_topology *own, const json_t *request);
 
 #endif

@@ -84,6 +84,9 @@ struct henge_stop_report {
     /* Fractions of all keys: those that would have no quorum, the part of them that lacks a healthy
      * one already, and those whose primary would stop. */
     double without_quorum, already_without_quorum, failing_over;
+    /* In gossip mode: a majority has answered this check, counting the members that would stop.
+     * Unlike henge_node_has_majority, it is false from the moment that a partition begins. */
+    bool reaches_majority;
 };
 
 /* Checks whether every key would keep a quorum and could fail over if the members stopped now. An

@@ -81,6 +81,8 @@ def with_majority(work):
 def without_majority(work):
     for node in "n2", "n3", "n4", "n5":
         crash(work, node)
+    unnoticed = on_node(work, "n1", "evict", "n2", "n3", "n4", "n5")  # they still seem to be alive
+    assert unnoticed.returncode == 1 and REFUSAL in unnoticed.stderr, unnoticed
     await_health(work, "n1", 4, ["no_majority", "members_down"])
     status = " ".join(on_node(work, "n1", "status").stdout.split())
     assert status.count("evict") == 1 and "only if they are gone for good" in status, status

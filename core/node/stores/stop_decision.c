@@ -212,6 +212,12 @@ static enum henge_status select_members(struct decision *decision, char *reason)
     return HENGE_OK;
 }
 
+/* Call this before any member is selected to stop. */
+static bool reaches_majority(const struct decision *decision) {
+    char unused[HENGE_REASON_BYTES];
+    return keeps_majorities(decision, unused);
+}
+
 static void mark_needed(struct decision *decision, const struct quorum *quorum, void *unused) {
     (void)unused;
     for (uint32_t i = 0; quorum->spare <= 0 && i < quorum->count; i++) {
@@ -338,9 +344,11 @@ enum henge_status stop_decide(const struct henge_view *view, const struct stop_f
     struct decision decision = {.survey = &survey, .query = query};
     *report_out = (struct henge_stop_report){.size_bytes = report_out->size_bytes};
     reason[0] = '\0';
-    const enum henge_status status = stop_survey_take(&survey, view, facts, memory)
-                                         ? select_members(&decision, reason)
-                                         : HENGE_NO_MEMORY;
+    enum henge_status status = HENGE_NO_MEMORY;
+    if (stop_survey_take(&survey, view, facts, memory)) {
+        report_out->reaches_majority = reaches_majority(&decision);
+        status = select_members(&decision, reason);
+    }
     if (status == HENGE_OK) {
         if (query->batch_max > 0) {
             choose_batch(&decision);

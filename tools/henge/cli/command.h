@@ -70,6 +70,10 @@ json_t *command_ask(json_t *request, unsigned timeout_ms);
  * error message. */
 json_t *health_ask(bool with_ring, unsigned timeout_ms);
 
+/* ok_to_stop.c: repeats a "topology ok-to-stop" request until the members have been asked, and
+ * returns the final reply. NULL after an error message. */
+json_t *stop_check_ask(json_t *request);
+
 /* ---- output; these return an exit code ---- */
 
 /* Prints "henge: ..." on standard error; returns COMMAND_FAILURE. */

@@ -63,6 +63,38 @@ static bool find_dead(json_t *names) {
     return true;
 }
 
+enum reach { REACH_UNKNOWN, REACH_MINORITY, REACH_MAJORITY };
+
+/* A node needs several seconds to notice a partition, so this has it ask the members now. */
+static enum reach take_roll_call(const char *name) {
+    json_t *request = command_request("topology ok-to-stop");
+    json_put(request, "members", json_pack("[s]", name));
+    json_t *reply = stop_check_ask(request);
+    const enum reach reach = reply == NULL ? REACH_UNKNOWN
+                             : json_is_false(json_object_get(reply, "reaches_majority"))
+                                 ? REACH_MINORITY
+                                 : REACH_MAJORITY;
+    json_decref(reply);
+    json_decref(request);
+    return reach;
+}
+
+static enum reach reach_of(const json_t *info) {
+    json_t *conditions = health_conditions(info);
+    /* A node that has just restarted knows that it lacks a majority before it raises an alarm. */
+    const bool is_minority = json_is_false(json_object_get(info, "has_majority")) ||
+                             json_find_named(conditions, "no_majority") != NULL ||
+                             json_find_named(conditions, "isolated") != NULL ||
+                             json_find_named(conditions, "holders_missing") != NULL;
+    json_decref(conditions);
+    if (is_minority) {
+        return REACH_MINORITY;
+    }
+    /* Under a managed topology, an eviction moves no ranges. */
+    const bool is_managed = json_number(info, "topology_epoch", 0) != 0;
+    return is_managed ? REACH_MAJORITY : take_roll_call(json_text(info, "name", ""));
+}
+
 /* Evictions shorten the list of voters, so enough of them give a minority a majority while the
  * other side still has its own. They add up, so each one needs the flag, and not just the last.
  * There is no prompt, because a script that has a terminal would wait for the answer forever. */
@@ -71,25 +103,16 @@ static bool may_evict(const struct eviction *eviction) {
         return true;
     }
     json_t *info = command_ask(command_request("info"), COMMAND_ASK_MS);
-    if (info == NULL) {
-        return false;
-    }
-    json_t *conditions = health_conditions(info);
-    /* A node that has just restarted knows that it lacks a majority before it raises an alarm. */
-    const bool is_minority = json_is_false(json_object_get(info, "has_majority")) ||
-                             json_find_named(conditions, "no_majority") != NULL ||
-                             json_find_named(conditions, "isolated") != NULL ||
-                             json_find_named(conditions, "holders_missing") != NULL;
-    if (is_minority) {
+    const enum reach reach = info != NULL ? reach_of(info) : REACH_UNKNOWN;
+    if (reach == REACH_MINORITY) {
         (void)command_fail("no member was evicted, because %s cannot reach a majority. If the "
                            "network is partitioned, the others are still serving, and an eviction "
                            "could let both sides accept writes. Make sure that the members to "
                            "evict have stopped for good, and then add --yes",
                            json_text(info, "name", "this node"));
     }
-    json_decref(conditions);
     json_decref(info);
-    return !is_minority;
+    return reach == REACH_MAJORITY;
 }
 
 static json_t *request_for(const char *name) {

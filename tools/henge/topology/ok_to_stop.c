@@ -176,8 +176,7 @@ static error_t stop_parse(int key, char *argument, struct argp_state *state) {
     }
 }
 
-/* Returns the final reply, or NULL after an error message. */
-static json_t *ask_until_answered(json_t *request) {
+json_t *stop_check_ask(json_t *request) {
     const uint64_t until_ms = clock_ms() + ROLL_CALL_MS;
     json_put_u64(request, "ticket", 0);
     do {
@@ -226,7 +225,7 @@ int verb_topology_ok_to_stop(int argc, char **argv) {
     command_parse(&argp, argc, argv, &input);
     const uint64_t until_ms = clock_ms() + (uint64_t)input.wait_s * 1000;
     json_t *reply;
-    while ((reply = ask_until_answered(input.request)) != NULL && !json_flag(reply, "is_safe") &&
+    while ((reply = stop_check_ask(input.request)) != NULL && !json_flag(reply, "is_safe") &&
            clock_ms() < until_ms) {
         json_decref(reply);
         sleep_ms(RETRY_MS);
