@@ -148,6 +148,12 @@ enum mutant {
     MUTANT_DEPARTURE_NEVER_WITHDRAWN,
     MUTANT_RELEASED_WITHOUT_SUCCESSORS,
     MUTANT_WEIGHT_DROPS_BEFORE_HANDOFF,
+    MUTANT_DISK_COUNTER_IGNORED,
+    MUTANT_COUNTER_SENT_UNSYNCED,
+    /* What a store requires of its data_dir; tests/unit/transfers/test_directories.c. */
+    MUTANT_DATA_DIR_OPTIONAL,
+    MUTANT_DIRECTORY_SHARED,
+    MUTANT_RENAMED_DISK_ACCEPTED,
     /* The coordinator of a managed topology (services/topology/coordinator). */
     MUTANT_RESTART_KEEPS_TOKEN,
     MUTANT_EMPTY_DISK_UNRECORDED,

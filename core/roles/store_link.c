@@ -327,6 +327,7 @@ static enum henge_status attach(struct henge_node *node, struct store_call *call
     membership_can_refill(node->gossip->membership, node->config.ring_await_data != 0);
     membership_back_transfers(node->gossip->membership);
     down_members_check_forgetting(node, &node->config);
+    (void)condition_post(node, CONDITION_TRANSFERS_REFUSED, NULL);
     call->link = link;
     return HENGE_OK;
 }
@@ -442,6 +443,9 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
     switch (call->operation) {
     case STORE_ATTACH:
         return attach(node, call);
+    case STORE_REFUSE:
+        (void)condition_post(node, CONDITION_TRANSFERS_REFUSED, call->texts);
+        break;
     case STORE_TAKE:
         take(node, call->link, call);
         store_record_unlisted(node, call->unlisted);

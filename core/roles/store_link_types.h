@@ -108,6 +108,7 @@ struct store_link {
 
 enum store_operation {
     STORE_ATTACH = 0,
+    STORE_REFUSE, /* instead of ATTACH, so it has no link */
     STORE_DETACH,
     STORE_TAKE,
     STORE_GIVE,
@@ -162,7 +163,7 @@ struct store_call {
      * answers whether the member is to leave, rather than to stay without a weight. */
     bool has_let_go, is_leaving;
 
-    /* CONDITION: the texts are empty if it does not hold. */
+    /* CONDITION: the texts are empty if it does not hold. REFUSE has only the texts. */
     enum store_condition condition;
     const struct henge_condition_state *texts;
 

@@ -172,8 +172,9 @@ int main(int argc, char **argv) {
      * write. That choice is the operator's. */
     if (store.ending == DISK_REFUSED) {
         errx(EXIT_FAILURE,
-             "the cluster has gone on without this disk. Start with an empty data_dir, "
-             "or with --restored to merge its keys, including deleted ones");
+             "the data_dir %s is refused, for the reason above. Start with an empty one, or with "
+             "--restored to merge its keys, including deleted ones",
+             config.data_dir);
     }
     return EXIT_SUCCESS;
 }

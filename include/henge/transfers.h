@@ -48,9 +48,9 @@
  * With ring.await_data = yes, a new member is JOINING until it has its data, and one whose weight
  * drops to 0, by a call or by its health, is DRAINING until it has handed off. To remove a member,
  * make it DRAINING (henge_node_set_ring_state) and wait for DRAINED. A member that dies or leaves
- * without a drain counts as a holder until it returns or is evicted (henge_node_evict). Set a
- * data_dir, so that all this survives a restart. An engine that writes with quorums should also set
- * has_quorum_writes.
+ * without a drain counts as a holder until it returns or is evicted (henge_node_evict). All this
+ * survives a restart in data_dir, which belongs to one member. An engine that writes with quorums
+ * should also set has_quorum_writes.
  *
  * If drains, weights or health would leave fewer owners than replicas, enough members withdraw
  * those changes by themselves, and none gives up its data meanwhile. docs/transfers.md and
@@ -90,10 +90,11 @@ struct henge_transfers_options {
      * if ranges often move back after a longer time, so that there is little to copy then. */
     uint32_t keep_ms;
     const char *role; /* only members of this role store data: one of ring.roles. NULL: all do */
-    /* The store holds no keys at this moment. Otherwise, unless data_dir has the state of the
-     * previous run, henge must assume that it holds keys anywhere, and every owner fetches all of
-     * its ranges from it once. Set this for a new or in-memory store, especially in a large
-     * cluster. If it is not true, the existing keys are neither handed off nor deleted. */
+    /* The store holds no keys at this moment, so it needs no data_dir. Otherwise, unless data_dir
+     * has the state of the previous run, henge must assume that it holds keys anywhere, and every
+     * owner fetches all of its ranges from it once. Set this for a new or in-memory store,
+     * especially in a large cluster. If it is not true, the existing keys are neither handed off
+     * nor deleted. */
     bool is_empty;
     /* Do not maintain the metadata pair henge.arrived. Every member gossips a new value of that
      * pair after every ring change; without it, only the members whose ranges have changed send an
@@ -110,12 +111,13 @@ struct henge_transfers_options {
      * - If that member returns, it gets a DELETE for all keys before its first FETCH. Make the
      *   deletion durable before you report an arrival; a crash until then repeats it. A disk that
      *   was evicted before the refill, superseded or forgotten is HENGE_TRANSFERS_REFUSED instead.
+     * - So is a disk that has gone back in time, such as a snapshot that is 30 s old.
      * - henge_transfers_view_is_settled says when tombstones may be dropped. */
     bool has_quorum_writes;
     /* The operator vouches for the data on this disk, which was restored from a snapshot or has
      * been refused. No range is complete, and the owners merge everything that it stores, which
-     * brings back deleted keys whose tombstones have been dropped. Set it for one start only. It
-     * has no effect without has_quorum_writes, or with is_empty. */
+     * brings back deleted keys whose tombstones have been dropped. Set it for one start only.
+     * Without has_quorum_writes, or with is_empty, it only takes over another member's data_dir. */
     bool is_restored;
     uint8_t unused[6]; /* 0 */
 };
@@ -176,10 +178,13 @@ enum henge_transfers_state {
  * reader, one subscription and the metadata pair henge.arrived (31 bytes), and a second pair while
  * there is space for it.
  *
- * HENGE_INVALID: an option is out of range. HENGE_FULL: the node has 32 stores, or no capacity for
- * another reader, subscription or metadata pair. HENGE_CONFLICT: an earlier run was
- * HENGE_TRANSFERS_REFUSED; exit as for that. The call first waits up to 5 s for the join, to find
- * out whether the node has to leave. HENGE_STOPPED, HENGE_NO_MEMORY.
+ * HENGE_INVALID: an option is out of range, there is no data_dir although the store is not empty,
+ * or has_quorum_writes lacks a setting. HENGE_CONFLICT: another node has transfers in data_dir,
+ * that has only another member's state and is_restored is not set, or an earlier run was
+ * HENGE_TRANSFERS_REFUSED; exit as for that. The call may first wait up to 5 s for the join, to
+ * find out whether the node has to leave. HENGE_SYSTEM: data_dir cannot be read or locked. The log
+ * explains any problem with a setting or the directory. HENGE_FULL: the node has 32 stores, or no
+ * capacity for another reader, subscription or metadata pair. HENGE_STOPPED, HENGE_NO_MEMORY.
  * [may block, for disk reads, and for the join and the leave before HENGE_CONFLICT] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_transfers_create(struct henge_node *node, const struct henge_transfers_options *options,
@@ -220,7 +225,8 @@ HENGE_PUBLIC int henge_transfers_fd(const struct henge_transfers *transfers);
  *
  * now_ns is the application's monotonic clock. After a ring change, a call syncs one file in
  * data_dir, and takes time in proportion to the change: with 1000 members, a few milliseconds for
- * one join, but tens or more for the first ring or the loss of a zone. HENGE_STOPPED: the node has
+ * one join, but tens or more for the first ring or the loss of a zone. With has_quorum_writes, it
+ * also syncs a small file every ten seconds. HENGE_STOPPED: the node has
  * been destroyed, or this is a forked child. HENGE_NO_MEMORY: the next call tries again.
  * [may block, for disk writes] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status

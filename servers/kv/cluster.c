@@ -23,7 +23,7 @@ enum {
 static const char disk_refused[] =
     "the cluster has gone on without this member's data, which may have keys that were deleted "
     "since; move the data_dir aside and start with an empty one, or, to merge its keys anyway, as "
-    "when it is a backup, delete only its files NAME.store-*";
+    "when it is a backup, create a file named 'restored' in it";
 
 /* --- Ownership and timestamps --- */
 bool cluster_is_disk_accepted(const struct cluster *cluster) {
@@ -264,19 +264,25 @@ void cluster_changed(struct cluster *cluster) {
     }
 }
 
-/* A short settle_ms is safe, because members with different rings reject each other's requests. */
-static bool open_transfers(struct cluster *cluster, char *reason) {
+/* A short settle_ms is safe, because members with different rings reject each other's requests.
+ * A restore is declared by a file, since a setting would stay in effect for later starts. */
+static bool open_transfers(struct cluster *cluster, const char *directory, char *reason) {
+    char restored[HENGE_PATH_BYTES + sizeof("/restored")];
+    snprintf(restored, sizeof(restored), "%s/restored", directory);
     const struct henge_transfers_options options = {.size_bytes = sizeof(options),
                                                     .replicas = (uint32_t)cluster->copies,
                                                     .fetches_max = TRANSFERS_MAX,
                                                     .settle_ms = SETTLE_MS,
                                                     .is_empty = cluster->store.state.bytes == 0,
-                                                    .has_quorum_writes = true};
+                                                    .has_quorum_writes = true,
+                                                    .is_restored = unlink(restored) == 0};
     const enum henge_status status =
         henge_transfers_create(cluster->node, &options, &cluster->transfers);
     if (status == HENGE_CONFLICT) {
         cluster->failure = HENGE_REFUSED;
         snprintf(reason, HENGE_REASON_BYTES, "%s", disk_refused);
+    } else if (status == HENGE_SYSTEM) {
+        snprintf(reason, HENGE_REASON_BYTES, "the data_dir is unusable, as logged above");
     }
     return status == HENGE_OK;
 }
@@ -313,7 +319,7 @@ bool cluster_open(struct cluster *cluster, const struct henge_config *config) {
         henge_reader_create(cluster->node, "kv", &cluster->reader) != HENGE_OK ||
         !agrees_with_peers(cluster, reason) ||
         henge_messenger_create(cluster->node, &limits, &cluster->messenger) != HENGE_OK ||
-        (gossips && !open_transfers(cluster, reason)) ||
+        (gossips && !open_transfers(cluster, config->data_dir, reason)) ||
         (has_topology && !managed_open(cluster, config, reason)) ||
         henge_events_subscribe(cluster->node,
                                1 << HENGE_NAME_CONFLICT | 1 << HENGE_EPOCH_CHANGED |

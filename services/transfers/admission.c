@@ -90,6 +90,7 @@ static void take_lapses(struct henge_transfers *transfers, struct store_peer *pe
 void admission_testimony(struct henge_transfers *transfers, struct store_peer *peer,
                          const struct store_header *header, struct bytes_reader *reader) {
     struct disk_check *admission = &transfers->admission;
+    const uint64_t witnessed = store_testimony_counter(header, *reader);
     struct store_entry covered;
     if (!disk_is_being_checked(&transfers->disk) || admission->round == 0 ||
         header->testimony.round != admission->round ||
@@ -98,6 +99,7 @@ void admission_testimony(struct henge_transfers *transfers, struct store_peer *p
         covered.range.first != peer->testimony.heard_from) {
         return;
     }
+    disk_counter_take_evidence(transfers, witnessed);
     enum finding finding = (enum finding)header->testimony.finding;
     if (finding == FINDING_OWNER || finding == FINDING_OWNER_UNSURE) {
         take_lapses(transfers, peer, header, reader);
@@ -123,6 +125,18 @@ static void admit(struct henge_transfers *transfers) {
     }
 }
 
+static void refuse(struct henge_transfers *transfers, bool is_superseded) {
+    disk_refuse(&transfers->disk, is_superseded);
+    if (is_superseded) { /* henge_close must not leave in the other disk's name */
+        (void)!henge_node_prepare_restart(transfers->node, 0);
+    }
+}
+
+static void stop_using_data(struct henge_transfers *transfers) {
+    holdings_revoke(&transfers->holdings);
+    fetches_cancel_all(transfers);
+}
+
 static void decide_admission(struct henge_transfers *transfers, const struct ballot *ballot) {
     struct own_disk *disk = &transfers->disk;
     const enum finding ruling = transfers->admission.ruling;
@@ -138,10 +152,9 @@ static void decide_admission(struct henge_transfers *transfers, const struct bal
         (is_forgotten && !disk->was_owner && !transfers->roster.has_foreigners)) {
         discard(transfers);
     } else if (ruling == FINDING_EVICTED || ruling == FINDING_SUPERSEDED || is_forgotten) {
-        disk_refuse(disk, ruling == FINDING_SUPERSEDED);
-        if (disk->is_superseded) { /* henge_close must not leave in the other disk's name */
-            (void)!henge_node_prepare_restart(transfers->node, 0);
-        }
+        refuse(transfers, ruling == FINDING_SUPERSEDED);
+    } else if (has_gone_back(transfers)) {
+        refuse(transfers, true);
     } else if (ruling >= FINDING_RETIRING) {
         renew_identity(transfers);
     } else if (disk->standing == STANDING_CHECKING) {
@@ -228,8 +241,7 @@ static uint64_t check(struct henge_transfers *transfers) {
         }
     }
     if (!disk_is_admitted(disk) && !disk_is_being_checked(disk)) {
-        holdings_revoke(&transfers->holdings);
-        fetches_cancel_all(transfers);
+        stop_using_data(transfers);
     }
     if (disk_is_being_checked(disk) && admission->ask_ns <= transfers->now_ns) {
         ask_witnesses(transfers, is_late && disk->standing == STANDING_CLAIMING);
@@ -259,6 +271,11 @@ uint64_t admission_step(struct henge_transfers *transfers) {
     if (disk_is_withdrawing(&transfers->disk)) {
         withdraw(transfers);
         return transfers->now_ns + ASK_NS;
+    }
+    /* The only witness may have been down during the check. */
+    if (has_gone_back(transfers) && disk_is_admitted(&transfers->disk)) {
+        refuse(transfers, true);
+        stop_using_data(transfers);
     }
     coverage_step(transfers);
     note_ownership(transfers);

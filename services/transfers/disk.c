@@ -112,7 +112,7 @@ void disk_deletion_issued(struct own_disk *disk) {
 }
 
 void disk_refuse(struct own_disk *disk, bool is_superseded) {
-    ASSERT(disk_is_being_checked(disk));
+    ASSERT(disk_is_being_checked(disk) || (is_superseded && disk_is_admitted(disk)));
     disk->is_superseded = is_superseded;
     set_standing(disk, STANDING_REFUSED);
 }

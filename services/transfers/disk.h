@@ -10,6 +10,9 @@
  *     CHECKING ---+--> DISCARDING --> TRUSTED   it was retired: it deletes, and gets a new identity
  *                 +--> REFUSED                  it was evicted, superseded or forgotten
  *
+ * A disk that has gone back in time (disk_counter.c) is refused as superseded, even after its
+ * check.
+ *
  * The rules apply to *covered* disks only, which hold no acknowledged write that a majority of the
  * owners has not had. A disk is uncovered if it had data before the option, or has met a store
  * without it, until it has handed off everything once more. A *restored* disk is covered, but is
@@ -50,6 +53,7 @@ struct peer_disk {
     uint64_t id;         /* 0: unknown */
     uint64_t generation; /* in which it was last seen TRUSTED; 0: `lapsed` is a guess */
     uint8_t checks;      /* of the marker at that time */
+    uint64_t counter;    /* the highest that it has reported: disk_counter.c */
     enum disk_fate fate;
     bool is_uncovered;    /* known to be, which includes any store without the option */
     bool is_restored;     /* see struct own_disk */
@@ -83,7 +87,7 @@ struct own_disk {
     bool is_restored;    /* it may have writes that no owner has, so it must not be retired */
     bool is_new;         /* it has no old keys, and it may be that no witness knows it yet */
     bool was_owner;      /* or may have been, so it may have more than copies of others' keys */
-    bool is_superseded;  /* REFUSED: its name belongs to another disk */
+    bool is_superseded;  /* REFUSED: another disk, or a later state of this one, has its name */
     struct ranges claim; /* complete before the restart or absence, and not confirmed since */
 
     uint8_t checks;   /* completed by this process; wraps around */

@@ -183,6 +183,8 @@ static void take_disk_message(struct henge_transfers *transfers, struct store_pe
     (void)store_entry_get(reader, header->kind, &entry);
     if (header->kind == STORE_CHECK) {
         witness_testify(transfers, peer, header, &entry);
+    } else if (header->kind == STORE_COUNTER) {
+        disk_counter_receive(transfers, peer, header, &entry);
     } else if (header->kind == STORE_REFILLED) {
         retirement_answer(transfers, peer, header, &entry);
     } else {

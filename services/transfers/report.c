@@ -255,10 +255,13 @@ static void describe_refusal(const struct henge_transfers *transfers,
         [FINDING_UNKNOWN] = "no owner remembers it",
         [FINDING_SUPERSEDED] = "another disk has since been used under this name",
         [FINDING_EVICTED] = "the member was evicted before its ranges had been refilled"};
+    const char *reason = has_gone_back(transfers)
+                             ? "it has gone back in time, as after the restore of a snapshot"
+                             : reasons[transfers->admission.ruling];
     CONDITION_CAUSE(state,
                     "the disk of %s is refused, because %s; its keys could undo deletions. Nothing "
                     "has been deleted",
-                    transfers->env->config->name, reasons[transfers->admission.ruling]);
+                    transfers->env->config->name, reason);
     CONDITION_REMEDY(state, "restart the member with an empty disk; or, to merge its keys anyway, "
                             "start it once as restored, in the way that the application provides");
 }

@@ -3,6 +3,7 @@
 #ifndef SERVICES_TRANSFERS_STATE_H
 #define SERVICES_TRANSFERS_STATE_H
 
+#include "base/parent_only.h"
 #include "core/service/service.h"
 #include "services/transfers/holdings.h"
 #include "services/transfers/peer_table.h"
@@ -111,6 +112,22 @@ struct disk_check {
     uint64_t round_ns, ask_ns;
     uint64_t majority_ns; /* since when the store has had a majority in this round */
     uint64_t left_ns;     /* after a refusal: when the node began to leave; 0: it has not */
+};
+
+/* disk_counter.c */
+struct disk_counter {
+    uint64_t saved;         /* the disk has at least this value */
+    uint64_t synced;        /* the same, once this process has made it durable; until then 0 */
+    uint64_t outdated_disk; /* the identity under which a witness has seen a higher value, or 0 */
+    uint64_t sync_ns, report_ns;
+    uint32_t reports; /* selects the next witness */
+    bool has_unsaved_reports, has_failed;
+};
+
+/* directory.c */
+struct directory {
+    struct lock_file lock;
+    bool is_foreign; /* it was refused, because it has another member's state */
 };
 
 /* retirement.c: the attempt to retire one disk. */
@@ -228,6 +245,8 @@ struct henge_transfers {
     struct inquiries inquiries;
     struct fetches fetches;
     struct disk_check admission;
+    struct disk_counter counter;
+    struct directory directory;
     struct retirement retirement;
     struct rings rings;
     struct settling settling;

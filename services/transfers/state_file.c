@@ -8,31 +8,15 @@
  * NAME.store-ID.rings holds two u32: how many rings the node has published for the store, and how
  * many of them the state file covers. */
 #include "services/transfers/state_file.h"
-#include "base/hash.h"
 #include "base/log.h"
-#include "core/storage/data_file.h"
 #include "core/storage/ring_tally.h"
 #include "services/transfers/state_format.h"
+#include "services/transfers/store_files.h"
 #include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
 
-enum { SUFFIX_BYTES = 16, TALLY_PATH_BYTES = DATA_PATH_BYTES + sizeof(".rings") };
-
-static struct data_file file_named(const struct henge_config *config, uint32_t role_id,
-                                   uint32_t name_id, char suffix[SUFFIX_BYTES]) {
-    (void)snprintf(suffix, SUFFIX_BYTES, "store-%08" PRIx32,
-                   (uint32_t)hash64_pair(role_id, name_id));
-    return (struct data_file){
-        .directory = config->data_dir, .name = config->name, .suffix = suffix};
-}
-
-static struct data_file file_of(const struct henge_transfers *transfers,
-                                char suffix[SUFFIX_BYTES]) {
-    return file_named(transfers->env->config, transfers->link->role_id, transfers->link->name_id,
-                      suffix);
-}
+enum { TALLY_PATH_BYTES = DATA_PATH_BYTES + sizeof(".rings") };
 
 static const char *tally_path_of(const struct data_file *file, char path_out[TALLY_PATH_BYTES]) {
     char path[DATA_PATH_BYTES];
@@ -63,9 +47,9 @@ static void distrust(struct henge_transfers *transfers, const struct data_file *
 }
 
 static void save(struct henge_transfers *transfers) {
-    char suffix[SUFFIX_BYTES];
+    char suffix[STORE_SUFFIX_BYTES];
     char path[DATA_PATH_BYTES];
-    const struct data_file file = file_of(transfers, suffix);
+    const struct data_file file = store_file_of(transfers, "", suffix);
     schedule_saved(&transfers->schedule);
     if (file.directory[0] == '\0' || !ownership_has_begun(transfers)) {
         return; /* there is no data_dir, or nothing has happened yet */
@@ -131,55 +115,42 @@ void state_file_deinit(struct henge_transfers *transfers) {
 
 /* --- Loading --- */
 
-/* The bytes of a file, and a reader that begins after its magic. */
-struct file_content {
-    uint8_t *bytes;
-    size_t size;
-    struct bytes_reader reader;
-};
-
-/* Release the bytes even after a failure. Fails with HENGE_NOT_FOUND, HENGE_CORRUPT or
- * HENGE_NO_MEMORY. */
+/* The reader begins after the magic. Release the content even after a failure. */
 static enum henge_status content_read(struct memory *memory, const struct data_file *file,
-                                      struct file_content *content) {
-    char path[DATA_PATH_BYTES];
-    const size_t size = file->directory[0] == '\0' ? 0 : data_file_size(file);
-    *content = (struct file_content){.size = size};
-    FILE *in = size == 0 ? NULL : fopen(data_file_path(file, path), "re");
-    if (in == NULL) {
-        return size == 0 ? HENGE_NOT_FOUND : HENGE_CORRUPT;
+                                      struct file_content *content,
+                                      struct bytes_reader *reader_out) {
+    const enum henge_status status = store_file_read(memory, file, content);
+    if (status != HENGE_OK) {
+        return status;
     }
-    content->bytes = memory_alloc(memory, size, HENGE_MEMORY_CORE);
-    const bool is_read = content->bytes != NULL && fread(content->bytes, 1, size, in) == size;
-    (void)fclose(in);
-    if (!is_read) {
-        return content->bytes == NULL ? HENGE_NO_MEMORY : HENGE_CORRUPT;
-    }
-    return state_format_open(content->bytes, size, &content->reader) ? HENGE_OK : HENGE_CORRUPT;
+    return store_file_verify(content, reader_out) && state_format_open(reader_out) ? HENGE_OK
+                                                                                   : HENGE_CORRUPT;
 }
 
 static enum henge_status load(struct henge_transfers *transfers, const struct data_file *file,
                               bool has_quorum_writes, struct previous_run *run_out) {
     struct file_content content;
-    enum henge_status status = content_read(&transfers->memory, file, &content);
+    struct bytes_reader reader;
+    enum henge_status status = content_read(&transfers->memory, file, &content, &reader);
     if (status == HENGE_OK) {
-        status = state_format_decode(transfers, content.reader, has_quorum_writes, run_out);
+        status = state_format_decode(transfers, reader, has_quorum_writes, run_out);
     }
-    memory_release(&transfers->memory, content.bytes, content.size, HENGE_MEMORY_CORE);
+    store_file_release(&transfers->memory, &content);
     return status;
 }
 
 enum henge_status state_file_ring(struct memory *memory, const struct henge_config *config,
                                   struct henge_ring **ring_out, uint32_t *replicas_out) {
-    char suffix[SUFFIX_BYTES];
-    const struct data_file file = file_named(config, 0, 0, suffix);
+    char suffix[STORE_SUFFIX_BYTES];
+    const struct data_file file = store_file_named(config, 0, 0, "", suffix);
     struct file_content content;
-    enum henge_status status = content_read(memory, &file, &content);
+    struct bytes_reader reader;
+    enum henge_status status = content_read(memory, &file, &content, &reader);
     *ring_out = NULL;
     if (status == HENGE_OK) {
-        status = state_format_ring(memory, content.reader, ring_out, replicas_out);
+        status = state_format_ring(memory, reader, ring_out, replicas_out);
     }
-    memory_release(memory, content.bytes, content.size, HENGE_MEMORY_CORE);
+    store_file_release(memory, &content);
     return status == HENGE_NO_MEMORY ? status : HENGE_OK;
 }
 
@@ -218,9 +189,9 @@ static bool resume_content(struct henge_transfers *transfers, bool is_empty, boo
 enum henge_status state_file_load(struct henge_transfers *transfers,
                                   const struct henge_transfers_options *options,
                                   uint64_t generation) {
-    char suffix[SUFFIX_BYTES];
+    char suffix[STORE_SUFFIX_BYTES];
     char path[DATA_PATH_BYTES];
-    const struct data_file file = file_of(transfers, suffix);
+    const struct data_file file = store_file_of(transfers, "", suffix);
     struct previous_run run = {.has_all_rings = true};
     const enum henge_status status = file.directory[0] == '\0' || MUTANT(RESTART_FORGETS)
                                          ? HENGE_NOT_FOUND

@@ -2,7 +2,7 @@
 #include "services/transfers/state_format.h"
 #include "base/hash.h"
 
-enum { MAGIC = 0x4f545348 /* "HSTO" */, CHECKSUM_BYTES = 8 };
+enum { MAGIC = 0x4f545348 /* "HSTO" */ };
 enum { FORMAT_UNNAMED = 1, FORMAT_WITH_ORIGIN = 2 };
 enum { PEER_OUT = 1 << 0, PEER_HAD_STORE = 1 << 1, PEER_OWED_ALL = 1 << 2, PEER_CLEAR = 1 << 3 };
 enum {
@@ -130,14 +130,8 @@ bool state_format_encode(const struct henge_transfers *transfers, const struct r
 
 /* --- Decoding --- */
 
-bool state_format_open(const uint8_t *bytes, size_t size, struct bytes_reader *reader_out) {
-    if (size < CHECKSUM_BYTES) {
-        return false;
-    }
-    *reader_out = bytes_reader_of(bytes, size - CHECKSUM_BYTES);
-    struct bytes_reader checksum = bytes_reader_of(reader_out->end, CHECKSUM_BYTES);
-    return bytes_get_u64(&checksum) == hash64(bytes, size - CHECKSUM_BYTES) &&
-           bytes_get_u32(reader_out) == MAGIC;
+bool state_format_open(struct bytes_reader *reader) {
+    return bytes_get_u32(reader) == MAGIC;
 }
 
 /* An unknown format fails the reader. */

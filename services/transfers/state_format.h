@@ -47,8 +47,8 @@ size_t state_format_bytes_max(const struct henge_transfers *transfers,
 bool state_format_encode(const struct henge_transfers *transfers, const struct ranges *complete,
                          struct bytes_writer *writer);
 
-/* Returns false unless the checksum and the magic are valid. The reader is for the next two. */
-bool state_format_open(const uint8_t *bytes, size_t size, struct bytes_reader *reader_out);
+/* Returns false unless the magic is valid. The reader is then ready for the next two. */
+bool state_format_open(struct bytes_reader *reader);
 /* Restores the store, and sets all of the run but has_all_rings. Fails with HENGE_CORRUPT or
  * HENGE_NO_MEMORY. */
 enum henge_status state_format_decode(struct henge_transfers *transfers, struct bytes_reader reader,

@@ -72,6 +72,12 @@ bool store_entry_get(struct bytes_reader *reader, uint8_t kind, struct store_ent
     return !reader->failed && (!is_range || entry_out->range.first <= entry_out->range.last);
 }
 
+uint64_t store_testimony_counter(const struct store_header *header, struct bytes_reader entries) {
+    (void)bytes_get(&entries, header->count * sizeof(struct range));
+    const uint64_t value = bytes_get_u64(&entries);
+    return entries.failed ? 0 : value;
+}
+
 bool store_message_check(struct bytes_reader *reader, struct store_header *header_out) {
     header_out->to = bytes_get_u32(reader);
     header_out->from = bytes_get_u32(reader);
@@ -82,7 +88,7 @@ bool store_message_check(struct bytes_reader *reader, struct store_header *heade
     struct bytes_reader entries = *reader;
     struct store_entry entry;
     bool is_valid =
-        !reader->failed && header_out->kind >= STORE_OFFER && header_out->kind <= STORE_FATE;
+        !reader->failed && header_out->kind >= STORE_OFFER && header_out->kind <= STORE_COUNTER;
     for (uint32_t i = 0; is_valid && i < header_out->count; i++) {
         is_valid = store_entry_get(&entries, header_out->kind, &entry);
     }

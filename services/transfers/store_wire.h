@@ -13,7 +13,7 @@
  *          or u64 name hash, u64 generation (kinds 5 and 6)
  *          or u32 name, u32 instance, u32 digest, u32 clear (kind 8)
  *          or u64 disk, u64 generation in which it was last trusted (kind 9)
- *          or u64 name hash, u64 disk (kinds 11 and 12)
+ *          or u64 name hash, u64 disk (kinds 11 to 13)
  *
  *     1 OFFER    Fetch these ranges from the sender. Repeated with backoff until confirmed.
  *     2 RECEIPT  These ranges were fetched after the offer with this serial number; any other is
@@ -33,9 +33,12 @@
  *
  *     9 CHECK    What do you know about my disk?
  *    10 TESTIMONY  The reply. The first entry is the range that the datagram covers, and the others
- *                are the lapses in it.
+ *                are the lapses in it. They may be followed by u64: the highest counter that the
+ *                sender has seen on that disk.
  *    11 REFILLED  Have you done your part to refill this disk's ranges?
- *    12 FATE     What has become of this disk. It can also say yes to a REFILLED. */
+ *    12 FATE     What has become of this disk. It can also say yes to a REFILLED.
+ *    13 COUNTER  The disk has synced this value (disk_counter.c). A witness that has seen a
+ *                higher one replies with that, and with the same entry. */
 #ifndef SERVICES_TRANSFERS_STORE_WIRE_H
 #define SERVICES_TRANSFERS_STORE_WIRE_H
 
@@ -55,7 +58,8 @@ enum store_message_kind {
     STORE_CHECK,
     STORE_TESTIMONY,
     STORE_REFILLED,
-    STORE_FATE
+    STORE_FATE,
+    STORE_COUNTER
 };
 
 enum {
@@ -110,6 +114,9 @@ struct store_header {
             uint64_t fate;            /* enum disk_fate */
             uint64_t confirmed_round; /* of the REFILLED to which it says yes, or 0 */
         } fate;
+        struct {
+            uint64_t value;
+        } counter;
     };
 };
 
@@ -128,7 +135,7 @@ struct store_entry {
         } check; /* CHECK */
         struct {
             uint64_t member, id;
-        } disk; /* REFILLED, FATE */
+        } disk; /* REFILLED, FATE, COUNTER */
     };
     /* ANSWER */
     uint8_t flags;
@@ -146,6 +153,9 @@ void store_entry_put(struct bytes_writer *writer, uint8_t kind, const struct sto
 bool store_message_check(struct bytes_reader *reader, struct store_header *header_out);
 /* Returns false if the entry is malformed. */
 bool store_entry_get(struct bytes_reader *reader, uint8_t kind, struct store_entry *entry_out);
+
+/* Returns the counter that follows the entries of a TESTIMONY, or 0 if there is none. */
+uint64_t store_testimony_counter(const struct store_header *header, struct bytes_reader entries);
 
 /* A name is its length as a u8 and its bytes. The state file uses these, too. */
 void store_name_put(struct bytes_writer *writer, const char *name);

@@ -2,9 +2,7 @@
  *
  * Limits:
  *
- * - A member cannot know about holders that neither it nor any reachable member remembers. If a
- *   whole cluster restarts without data_dir, the first members report their ranges complete, and
- *   get the older data by handoff when the other members start.
+ * - A member cannot know about holders that neither it nor any reachable member remembers.
  * - A member that crashes after a ring change, but before the poll that saves it, hands off every
  *   range at its next start. If the crash also prevents the record of that change (state_file.c),
  *   or data_dir could not be written at all, the writes accepted for new ranges stay on that member
@@ -107,11 +105,11 @@ static bool may_have_place(const struct henge_transfers *transfers) {
     return is_owner || is_pending;
 }
 
-/* Returns whether a member with a saved refusal must leave (see withdraw in admission.c). It must
+/* Returns whether a member whose disk is refused must leave (see withdraw in admission.c). It must
  * not if another disk has a place under its name. Only the cluster's ring shows that, and the join
  * that delivers it may still be in progress. */
 static bool must_withdraw(const struct henge_transfers *transfers) {
-    if (!disk_is_withdrawing(&transfers->disk)) {
+    if (!disk_is_withdrawing(&transfers->disk) && !transfers->directory.is_foreign) {
         return false;
     }
     const uint64_t deadline_ns = env_now_ns(transfers->env) + PLACE_WAIT_NS;
@@ -133,30 +131,17 @@ static uint64_t own_generation(const struct henge_transfers *transfers) {
     return status == HENGE_OK ? self.generation : 0;
 }
 
-/* The rules rest on a ring that only a majority changes, and on saved state. */
-static bool supports_quorum_writes(const struct henge_transfers *transfers) {
-    const struct henge_config *config = transfers->env->config;
-    if (config->ring_policy == HENGE_RING_POLICY_STORAGE && config->data_dir[0] != '\0') {
-        return true;
-    }
-    log_write(transfers->env->log, HENGE_LOG_WARN,
-              "%s: has_quorum_writes has no effect on any member, because this one lacks "
-              "ring.policy = storage or a data_dir",
-              config->name);
-    return false;
-}
-
 static enum henge_status state_create(struct henge_transfers *transfers,
-                                      struct henge_transfers_options options) {
+                                      const struct henge_transfers_options *options) {
     transfers->self = peer_table_get(&transfers->peers, transfers->env->config->name);
     if (transfers->self == NULL || !fetches_init(transfers) || !ownership_init(transfers)) {
         return HENGE_NO_MEMORY;
     }
-    options.has_quorum_writes = options.has_quorum_writes && supports_quorum_writes(transfers);
-    const enum henge_status status =
-        state_file_load(transfers, &options, own_generation(transfers));
+    enum henge_status status = state_file_load(transfers, options, own_generation(transfers));
     if (status == HENGE_CONFLICT) {
         report_refusal(transfers);
+    } else if (status == HENGE_OK && options->has_quorum_writes) {
+        status = disk_counter_load(transfers);
     }
     complete_begin(transfers);
     return status;
@@ -170,6 +155,9 @@ static enum henge_status open(struct henge_transfers *transfers,
         status = HENGE_INVALID;
     }
     if (status == HENGE_OK) {
+        status = directory_claim(transfers, options);
+    }
+    if (status == HENGE_OK) {
         status = henge_events_subscribe(transfers->node, events_mask, EVENTS_CAPACITY,
                                         &transfers->events);
     }
@@ -177,7 +165,7 @@ static enum henge_status open(struct henge_transfers *transfers,
         status = attach(transfers, options->name);
     }
     if (status == HENGE_OK) {
-        status = state_create(transfers, *options);
+        status = state_create(transfers, options);
     }
     return status == HENGE_OK ? own_marker_begin(transfers) : status;
 }
@@ -213,6 +201,7 @@ enum henge_status henge_transfers_create(struct henge_node *node,
         transfers->release = release_of(options.keep_ms * NS_PER_MS);
         settled_init(transfers);
         state_file_init(transfers);
+        directory_init(transfers);
         memcpy(transfers->role, options.role, strlen(options.role) + 1);
         status = open(transfers, &options);
     }
@@ -245,6 +234,7 @@ static void detach(struct henge_transfers *transfers) {
     if (transfers->is_open) {
         progress_end(transfers);
     }
+    disk_counter_end(transfers);
     state_file_detach(transfers);
     store_notes_clear(&transfers->outgoing, transfers->env->memory);
     (void)store_call(transfers, &call);
@@ -268,6 +258,7 @@ void henge_transfers_destroy(struct henge_transfers *transfers) {
     inquiries_deinit(transfers);
     settled_withdraw(transfers);
     state_file_deinit(transfers);
+    directory_release(transfers);
     complete_destroy(transfers);
     peer_table_deinit(&transfers->peers);
     ownership_deinit(transfers);

@@ -33,6 +33,7 @@
  *     debts.c          what each owner has yet to fetch from this member
  *     outgoing.c       builds datagrams
  *     witness.c        what has become of the other members' disks
+ *     disk_counter.c   detects a disk that has gone back in time
  *     roster.c         membership changes: who is up, restarted or evicted
  *     creation.c       to which store this member belongs
  *     inquiries.c      finds the sources of missing ranges
@@ -45,6 +46,7 @@
  *     settled.c        where no old data can come back
  *     exchange.c       messages to and from other stores
  *     complete.c       publishes the complete ranges to other threads
+ *     directory.c      makes sure that data_dir belongs to this node
  *     state_format.c   encodes and decodes what survives a restart
  *     state_file.c     saves that, and resumes from it
  *     shortfall.c      how much of the current ranges is complete
@@ -140,9 +142,26 @@ void witness_restore(struct henge_transfers *transfers, struct store_peer *peer,
 void witness_removal(struct henge_transfers *transfers, struct store_peer *peer, bool is_in_view);
 /* Call this when the peer's marker or status has changed. */
 void witness_marker(struct henge_transfers *transfers, struct store_peer *peer, bool is_new_record);
+/* Keeps the highest counter of the disk that is on record. */
+void witness_counter(struct store_peer *peer, uint64_t disk, uint64_t value);
 void witness_step(struct henge_transfers *transfers);
 void witness_testify(struct henge_transfers *transfers, const struct store_peer *peer,
                      const struct store_header *header, const struct store_entry *entry);
+
+/* disk_counter.c */
+/* Call this after the state file has been loaded. Fails with HENGE_SYSTEM or HENGE_NO_MEMORY. */
+enum henge_status disk_counter_load(struct henge_transfers *transfers);
+/* A witness has seen this value on this store's disk. */
+void disk_counter_take_evidence(struct henge_transfers *transfers, uint64_t value);
+void disk_counter_receive(struct henge_transfers *transfers, struct store_peer *sender,
+                          const struct store_header *header, const struct store_entry *entry);
+void disk_counter_step(struct henge_transfers *transfers);
+/* Saves what this store has witnessed, and withdraws a failed save from the node's health. */
+void disk_counter_end(struct henge_transfers *transfers);
+
+static inline bool has_gone_back(const struct henge_transfers *transfers) {
+    return transfers->disk.id != 0 && transfers->counter.outdated_disk == transfers->disk.id;
+}
 
 /* roster.c */
 struct saved_peer {
@@ -293,6 +312,13 @@ void complete_publish(struct henge_transfers *transfers);
 void complete_hand_over(struct henge_transfers *transfers, struct epoch_entry *remaining);
 void complete_verify(const struct henge_transfers *transfers);
 void complete_destroy(struct henge_transfers *transfers);
+
+/* directory.c */
+void directory_init(struct henge_transfers *transfers);
+/* Fails with HENGE_INVALID, HENGE_CONFLICT or HENGE_SYSTEM, and reports the reason. */
+enum henge_status directory_claim(struct henge_transfers *transfers,
+                                  const struct henge_transfers_options *options);
+void directory_release(struct henge_transfers *transfers);
 
 /* state_file.c */
 void state_file_init(struct henge_transfers *transfers);

@@ -29,6 +29,7 @@ static void verify_peers(const struct henge_transfers *transfers) {
         in_ring[HENGE_RING_CURRENT] += peer->is_in_ring[HENGE_RING_CURRENT];
         in_ring[HENGE_RING_NEXT] += peer->is_in_ring[HENGE_RING_NEXT];
         ASSERT(peer->holds.count == 0 || peer->is_listed_holder);
+        ASSERT(peer->disk.counter == 0 || peer->disk.id != 0);
         ASSERT(peer->serial <= transfers->clock);
         ASSERT(ranges_include(&transfers->holdings.owned, &peer->source.wanted));
         /* Nothing has been deleted that an owner has yet to fetch. */
@@ -79,6 +80,14 @@ static void verify_claims(const struct henge_transfers *transfers) {
     complete_verify(transfers);
 }
 
+/* Witnesses hear only of values that the disk has, and an outdated disk is never used. */
+static void verify_counter(const struct henge_transfers *transfers) {
+    const struct disk_counter *own = &transfers->counter;
+    ASSERT(own->synced == 0 || own->synced == own->saved);
+    ASSERT(!has_gone_back(transfers) || !disk_is_admitted(&transfers->disk));
+    ASSERT((transfers->directory.lock.fd >= 0) == (transfers->env->config->data_dir[0] != '\0'));
+}
+
 /* Data is given up only if there are enough next owners, and each is up, has its ranges, and is
  * owed nothing. */
 static void verify_release(const struct henge_transfers *transfers) {
@@ -118,5 +127,6 @@ void transfers_verify(const struct henge_transfers *transfers) {
     verify_fetches(transfers);
     verify_origin(transfers);
     verify_claims(transfers);
+    verify_counter(transfers);
     verify_release(transfers);
 }

@@ -10,7 +10,7 @@
 /* A member that stays ALIVE for this long has seen the ring, or has learned of its absence. */
 #define WATCHED_NS (30 * NS_PER_S)
 
-enum { ENTRY_BYTES = 16, HEADER_BYTES = 32 };
+enum { ENTRY_BYTES = 16, OVERHEAD_BYTES = 40 /* the header and the counter */ };
 
 static bool is_watching(const struct store_peer *peer) {
     return peer_is_paired(peer) && !peer->is_suspect && peer->marker.disk == peer->disk.id &&
@@ -69,9 +69,16 @@ void witness_abstain(struct henge_transfers *transfers, struct store_peer *peer)
 
 void witness_adopt(struct henge_transfers *transfers, struct store_peer *peer, uint64_t disk) {
     peer->disk.id = disk;
+    peer->disk.counter = 0;
     peer->disk.fate = FATE_HOLDER;
     peer->disk.is_restored = false;
     witness_abstain(transfers, peer);
+}
+
+void witness_counter(struct store_peer *peer, uint64_t disk, uint64_t value) {
+    if (disk != 0 && disk == peer->disk.id) {
+        peer->disk.counter = max_of(peer->disk.counter, value);
+    }
 }
 
 void witness_fate(struct henge_transfers *transfers, struct store_peer *peer, enum disk_fate fate) {
@@ -214,7 +221,7 @@ void witness_testify(struct henge_transfers *transfers, const struct store_peer 
     const uint64_t from = header->check.lapses_from;
     const size_t bytes =
         min_of(store_datagram_bytes_max(transfers->node), (size_t)STORE_MESSAGE_BYTES_MAX);
-    const uint32_t capacity = (uint32_t)((bytes - HEADER_BYTES) / ENTRY_BYTES - 1);
+    const uint32_t capacity = (uint32_t)((bytes - OVERHEAD_BYTES) / ENTRY_BYTES - 1);
     const uint32_t first = ranges_search(lapsed, from);
     const uint32_t end = min_of(lapsed->count, first + capacity);
     struct message reply;
@@ -227,5 +234,6 @@ void witness_testify(struct henge_transfers *transfers, const struct store_peer 
     for (uint32_t i = first; i < end; i++) {
         message_add_range(&reply, lapsed->all[i]);
     }
+    bytes_put_u64(&reply.writer, entry->check.disk == peer->disk.id ? peer->disk.counter : 0);
     message_flush(&reply);
 }

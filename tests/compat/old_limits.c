@@ -10,6 +10,8 @@ int main(int argc, char **argv) {
     static char text[64 * 1024];
     struct henge_config config;
     struct henge_node *node;
+    const struct henge_transfers_options options = {.size_bytes = sizeof(options),
+                                                    .is_empty = true};
     struct henge_transfers *transfers;
     size_t bytes;
     if (argc != 3) {
@@ -22,7 +24,7 @@ int main(int argc, char **argv) {
     memset(text, 'x', strtoul(argv[2], NULL, 10) - 3); /* a pair costs its key and two bytes */
     enum henge_status status = henge_open(&config, NULL, 1000, &node, NULL, 0);
     status = status == HENGE_OK ? henge_node_set_metadata(node, "a", text) : status;
-    status = status == HENGE_OK ? henge_transfers_create(node, NULL, &transfers) : status;
+    status = status == HENGE_OK ? henge_transfers_create(node, &options, &transfers) : status;
     if (status == HENGE_OK) {
         status = henge_stats_prometheus(node, text, strtoul(argv[1], NULL, 10), &bytes);
     }

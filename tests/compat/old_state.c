@@ -32,6 +32,7 @@ static struct member start(const char *name, const char *directory, const struct
     snprintf(config.bind, sizeof(config.bind), "127.0.0.1:0");
     snprintf(config.data_dir, sizeof(config.data_dir), "%s", directory);
     config.insecure = true;
+    options.is_empty = directory[0] == '\0';
     options.has_quorum_writes = declares;
     config.ring_policy = declares ? HENGE_RING_POLICY_STORAGE : config.ring_policy;
     if (seed != NULL) {

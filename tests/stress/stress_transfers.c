@@ -67,7 +67,8 @@ static void run_until(bool has) {
 }
 
 int main(void) {
-    const struct henge_transfers_options options = {.size_bytes = sizeof(options), .settle_ms = 1};
+    const struct henge_transfers_options options = {
+        .size_bytes = sizeof(options), .settle_ms = 1, .is_empty = true};
     struct henge_config config = nodes_config("a", 3);
     pthread_t threads[READERS];
     config.ring_token_choices = 1;

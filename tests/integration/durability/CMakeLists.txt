@@ -17,7 +17,6 @@ henge_durability_test(kv_partition_3_2 ci run.py kv-partition $<TARGET_FILE:kv_s
 henge_durability_test(partition_4_3 long run.py partition $<TARGET_FILE:file_store> 4 3)
 henge_durability_test(partition_3_2 ci run.py partition $<TARGET_FILE:file_store> 3 2)
 henge_durability_test(cold_start ci run.py cold-start $<TARGET_FILE:file_store>)
-henge_durability_test(cold_start_data_dir ci run.py cold-start $<TARGET_FILE:file_store> data-dir)
 henge_durability_test(black_hole ci black_hole.py $<TARGET_FILE:example_kv>)
 henge_durability_test(kv_minority ci storage_policy.py minority $<TARGET_FILE:example_kv>)
 henge_durability_test(kv_storage_policy long storage_policy.py faults $<TARGET_FILE:example_kv>)

@@ -13,7 +13,8 @@ class Store(Process):
         self.program, self.size, self.keep_ms = program, size, keep_ms
         self.is_new = True
         self.settings = settings | {
-            "NAME": self.name, "BIND": self.host + ":7946", "INSECURE": "yes"}
+            "NAME": self.name, "BIND": self.host + ":7946", "INSECURE": "yes",
+            "DATA_DIR": os.path.abspath(self.name)}
         os.mkdir(self.name)
 
     def spawn(self, seeds, *arguments):

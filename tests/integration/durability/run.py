@@ -3,7 +3,7 @@
 
     run.py kv-partition PROGRAM MAJORITY MINORITY    servers/kv is partitioned and healed
     run.py partition PROGRAM MAJORITY MINORITY       the same with file_store.c
-    run.py cold-start PROGRAM [data-dir]             a staggered full restart, stale members first
+    run.py cold-start PROGRAM                        a staggered full restart, stale members first
     run.py upgrade PROGRAM RELEASED_PROGRAM          joins and drains during a rolling upgrade
 
 Timers are short. With HENGE_TEST_DEFAULT_TIMERS=1 they have their defaults,
@@ -37,11 +37,6 @@ def create(kind, program, count, size=None):
     created.extend(kind(number + 1, program, size or count, KEEP_MS, SETTINGS)
                    for number in range(count))
     return list(created)
-
-
-def use_data_dir(members):
-    for member in members:
-        member.settings["DATA_DIR"] = os.path.abspath(member.name)
 
 
 def start(members, seeds):
@@ -136,10 +131,9 @@ def run_partition(kind, check, program, majority, minority):
     check(members)
 
 
-def run_cold_start(program, data_dir=None):
+def run_cold_start(program):
     members = create(FileStore, program, 7)
     current, stale = members[:4], members[4:]
-    use_data_dir(members if data_dir else [])
     start(members, members[:1])
     wait_for_ring(members)
     write(members[0], range(400), 1)
@@ -166,7 +160,6 @@ def upgrade(member, program, members):
 def run_upgrade(program, released_program):
     everyone = create(FileStore, released_program, 6, size=5)
     members, joining = everyone[:4], everyone[4:]
-    use_data_dir(everyone)
     start(members, members[:1])
     wait_for_ring(members)
     members[0].ask(["weight 2"])

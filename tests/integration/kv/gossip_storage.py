@@ -36,10 +36,11 @@ def old_disks(program, directory):
         cluster.settle()
         down.expect_refusal("gone on without")
         down.expect_refusal("gone on without")  # the refusal is saved
-        for path in Path(down.directory).glob("*.store-*"):
-            path.unlink()
+        declaration = Path(down.directory) / "restored"
+        declaration.touch()
         down.start()
         cluster.settle()
+        assert not declaration.exists(), "it would apply to the next start too"
         down.ask.check(values)
 
 

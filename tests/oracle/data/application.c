@@ -20,14 +20,11 @@ enum stop application_drained_stop = STOP_LEAVE;
 static void prepare_data_dir(struct member *member) {
     const struct text path = member_data_dir(world.directory, member->index);
     const bool is_wiped = draw(DICE_APPLICATION, 100) < world.parameters.wipe_percent;
-    const bool is_kept = member->has_data_dir && member->starts > 0 && !is_wiped;
-    if (member->has_data_dir && !is_kept) {
+    const bool is_kept = member->keeps_data_dir && member->starts > 0 && !is_wiped;
+    if (member->index < STORES_MAX && !is_kept) {
         data_dir_reset(path.chars);
     }
-    trace(member, "starts with %s data_dir",
-          is_kept                ? "its"
-          : member->has_data_dir ? "an empty"
-                                 : "no");
+    trace(member, "starts with %s data_dir", is_kept ? "its" : "an empty");
     safety_started(member, is_kept && !member->is_empty);
 }
 
@@ -36,7 +33,7 @@ static bool open_transfers(struct member *member) {
     /* A member may gain or lose the option whenever it restarts. */
     member->declares_quorum = declarers == DECLARERS_ALL ||
                               (declarers == DECLARERS_SOME && draw_chance(DICE_APPLICATION, 70));
-    member->declares_quorum &= member->has_data_dir;
+    member->declares_quorum &= member->keeps_data_dir;
     const struct henge_transfers_options options = {.size_bytes = sizeof(options),
                                                     .replicas = world.parameters.replicas,
                                                     .fetches_max = world.parameters.fetches_max,
@@ -48,7 +45,7 @@ static bool open_transfers(struct member *member) {
     trace(member, "creates its transfers");
     const enum henge_status status =
         henge_transfers_create(member->node, &options, &member->transfers);
-    if (status == HENGE_CONFLICT) {
+    if (status == HENGE_CONFLICT || (status == HENGE_INVALID && member->omits_data_dir)) {
         losses_refused(member);
         return false;
     }

@@ -41,7 +41,7 @@ void member_add(uint32_t index, uint64_t delay_ms) {
     if (!is_client(member)) {
         member->weight = 1;
         member->is_empty = world_keeps_quorums();
-        member->has_data_dir = draw(DICE_SCHEDULE, 100) < world.parameters.data_dir_percent;
+        member->keeps_data_dir = draw(DICE_SCHEDULE, 100) < world.parameters.data_dir_percent;
         world.stores_used = index + 1;
     }
 }
@@ -89,8 +89,9 @@ static void configure(const struct member *member, struct henge_config *config) 
             set(config, "join", address_text(i).chars);
         }
     }
-    if (member->has_data_dir) {
-        set(config, "data_dir", member_data_dir(world.directory, member->index).chars);
+    if (!is_client(member) && !member->omits_data_dir) {
+        const struct member *owner = member->lender != NULL ? member->lender : member;
+        set(config, "data_dir", member_data_dir(world.directory, owner->index).chars);
     }
     config->random_seed = draw_u64(DICE_APPLICATION) | 1;
     config->threads = 0;
@@ -195,7 +196,7 @@ void member_stop(struct member *member, enum stop stop, uint64_t start_ms) {
         require(status == HENGE_TIMEOUT ? HENGE_OK : status, "henge_node_leave");
         member->state = MEMBER_LEAVING;
         member->timeout_ms = world.now_ms + LEAVE_MS;
-    } else if (stop == STOP_CLOSE || !member->has_data_dir) {
+    } else if (stop == STOP_CLOSE || !member->keeps_data_dir) {
         destroy(member);
     } else {
         struct saved_file *files = data_dir_save(path.chars);

@@ -55,7 +55,7 @@ struct parameters {
     bool has_storage_policy;
     uint32_t tolerance_ms; /* with that policy */
     uint32_t fetches_max, settle_ms, keep_ms, copy_ms;
-    uint32_t data_dir_percent; /* of the members have a data_dir */
+    uint32_t data_dir_percent; /* of the members keep their data_dir across restarts */
     uint32_t wipe_percent;     /* of the restarts find it empty */
     bool awaits_data;
     bool opens_early;     /* the application does not wait for the join */
@@ -95,7 +95,7 @@ struct member {
     int64_t clock_ahead_ms;     /* of its wall clock; negative if that is behind */
     uint32_t lease_ms;          /* in its configuration */
     bool is_older, wants_older; /* it runs the release of older.h, now or from its next start */
-    bool has_data_dir;
+    bool keeps_data_dir;
     bool is_open;        /* its application is running */
     bool is_powered_off; /* connections to it time out instead of being refused */
     bool has_other_salt; /* while it is misconfigured */
@@ -107,6 +107,9 @@ struct member {
     bool is_empty, is_restored; /* what its next store is told about its disk */
     bool has_old_disk;          /* it was given up, and may boot again */
     bool may_be_refused;        /* it has done so, and henge has not accepted its disk yet */
+    /* Mistakes in its configuration, which last until henge has refused them. */
+    bool has_renamed_disk, omits_data_dir;
+    const struct member *lender; /* the member whose data_dir it uses, or NULL */
 
     /* On the model's clock. */
     uint64_t start_ms;   /* DOWN: the next start */

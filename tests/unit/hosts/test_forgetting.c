@@ -54,9 +54,11 @@ Test(forgetting, is_ignored_with_await_data) {
 }
 
 Test(forgetting, is_ignored_with_transfers) {
+    const struct henge_transfers_options options = {.size_bytes = sizeof(options),
+                                                    .is_empty = true};
     struct henge_transfers *transfers;
     form_pair();
-    cr_assert_eq(henge_transfers_create(hosts[0].node, NULL, &transfers), HENGE_OK);
+    cr_assert_eq(henge_transfers_create(hosts[0].node, &options, &transfers), HENGE_OK);
     expect_ignored();
     henge_transfers_destroy(transfers);
 }

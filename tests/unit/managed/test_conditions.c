@@ -34,7 +34,8 @@ Test(managed_conditions, every_condition_has_a_rule_a_cause_and_a_remedy) {
                   "%s: its row and topology_rules disagree", rule->name);
         cr_expect((rule->service == CONDITION_BY_TRANSFERS) ==
                       (id == CONDITION_HANDOFF_STALLED || id == CONDITION_HOLDERS_MISSING ||
-                       id == CONDITION_DISK_REFUSED),
+                       id == CONDITION_TRANSFERS_REFUSED || id == CONDITION_DISK_REFUSED ||
+                       id == CONDITION_DATA_NOT_INITIALIZED),
                   "%s: the transfers have no such rule", rule->name);
         if (rule->holds != NULL) {
             rule->describe(topology->node, &state);

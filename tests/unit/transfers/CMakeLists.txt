@@ -12,7 +12,7 @@ henge_unit_test(test_default_tokens TIER ci
 henge_unit_test(test_places TIER ci
     SOURCES test_places.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK transfers simulation)
-set(quorum_sources test_creation.c test_departures.c test_usable_copies.c
+set(quorum_sources test_creation.c test_departures.c test_directories.c test_usable_copies.c
     test_old_disks.c test_quorum_writes.c test_retirement.c stores.c
     ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
 henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transfers simulation)
@@ -37,4 +37,9 @@ if(HENGE_SANITIZE STREQUAL "")
     henge_mutant_test(quorum DEPARTURE_NEVER_WITHDRAWN departures/just_enough)
     henge_mutant_test(quorum RELEASED_WITHOUT_SUCCESSORS departures/without_await_data)
     henge_mutant_test(quorum WEIGHT_DROPS_BEFORE_HANDOFF departures/a_weight_of_0)
+    henge_mutant_test(quorum DISK_COUNTER_IGNORED snapshots/one_is_refused)
+    henge_mutant_test(quorum COUNTER_SENT_UNSYNCED snapshots/nor_is_a_disk)
+    henge_mutant_test(quorum DATA_DIR_OPTIONAL directories/only_a_store)
+    henge_mutant_test(quorum DIRECTORY_SHARED directories/a_second_node)
+    henge_mutant_test(quorum RENAMED_DISK_ACCEPTED directories/a_renamed_disk)
 endif()

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { TICK_MS = 20, SAMPLES = 1000 };
@@ -24,7 +25,8 @@ void stores_begin(uint32_t replicas) {
         .size_bytes = sizeof(stores_options), .replicas = replicas, .keep_ms = STORES_KEEP_MS};
     for (int i = 0; i < HOSTS_MAX; i++) {
         struct henge_config *config = &hosts[i].config;
-        (void)snprintf(config->data_dir, sizeof(config->data_dir), "%s", directory);
+        (void)snprintf(config->data_dir, sizeof(config->data_dir), "%s/%d", directory, i);
+        cr_assert_eq(mkdir(config->data_dir, 0700), 0);
         config->vnodes = 16;
         config->ring_token_choices = 1;
         config->ring_await_data = 1;
@@ -40,9 +42,17 @@ static glob_t find_files(const char *pattern) {
     return found;
 }
 
+static void remove_all(const char *pattern) {
+    glob_t found = find_files(pattern);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        cr_assert_eq(remove(found.gl_pathv[i]), 0);
+    }
+    globfree(&found);
+}
+
 const char *stores_state_file(int host) {
     static char path[128];
-    (void)snprintf(path, sizeof(path), "h%d.store-????????", host);
+    (void)snprintf(path, sizeof(path), "%d/*.store-????????", host);
     glob_t found = find_files(path);
     cr_assert_eq(found.gl_pathc, 1);
     (void)snprintf(path, sizeof(path), "%s", found.gl_pathv[0]);
@@ -52,17 +62,17 @@ const char *stores_state_file(int host) {
 
 void stores_wipe(int host) {
     char pattern[16];
-    (void)snprintf(pattern, sizeof(pattern), "h%d.*", host);
-    glob_t found = find_files(pattern);
-    for (size_t i = 0; i < found.gl_pathc; i++) {
-        cr_assert_eq(unlink(found.gl_pathv[i]), 0);
-    }
-    globfree(&found);
+    (void)snprintf(pattern, sizeof(pattern), "%d/h*", host);
+    remove_all(pattern);
 }
 
 void stores_copy_files(int host, const char *from, const char *to) {
     static char bytes[1 << 16];
     char name[128];
+    char own[16];
+    (void)snprintf(own, sizeof(own), "%d/", host); /* the other sets are outside its data_dir */
+    from = from[0] == '\0' ? own : from;
+    to = to[0] == '\0' ? own : to;
     (void)snprintf(name, sizeof(name), "%sh%d.*", from, host);
     glob_t found = find_files(name);
     for (size_t i = 0; i < found.gl_pathc; i++) {
@@ -85,11 +95,8 @@ void stores_end(void) {
         }
     }
     hosts_end();
-    glob_t found = find_files("*");
-    for (size_t i = 0; i < found.gl_pathc; i++) {
-        (void)unlink(found.gl_pathv[i]);
-    }
-    globfree(&found);
+    remove_all("*/*");
+    remove_all("*");
     (void)rmdir(directory);
 }
 

@@ -15,8 +15,11 @@
 enum { CASE_LIMIT_S = 120, WAIT_S = 60 };
 
 static struct henge_transfers *transfers_of(struct henge_node *node, const char *role) {
-    const struct henge_transfers_options options = {
-        .size_bytes = sizeof(options), .settle_ms = 10, .keep_ms = 10, .role = role};
+    const struct henge_transfers_options options = {.size_bytes = sizeof(options),
+                                                    .settle_ms = 10,
+                                                    .keep_ms = 10,
+                                                    .role = role,
+                                                    .is_empty = true};
     struct henge_transfers *transfers;
     cr_assert_eq(henge_transfers_create(node, &options, &transfers), HENGE_OK);
     return transfers;
@@ -118,7 +121,6 @@ Test(transfers_calls, a_ring_is_recorded_on_disk_before_any_poll, .timeout = CAS
     (void)rmdir(directory);
 }
 
-/* As when a program begins to use transfers that stores data already. */
 Test(transfers_calls, begin_with_an_active_member, .timeout = CASE_LIMIT_S) {
     const struct henge_config config = nodes_config("a", 1);
     struct henge_runtime *runtime = nodes_runtime(&config);
@@ -143,7 +145,7 @@ Test(transfers_calls, begin_with_an_active_member, .timeout = CASE_LIMIT_S) {
 Test(transfers_calls, former_owners_are_sources, .timeout = CASE_LIMIT_S) {
     const struct henge_config config = nodes_config("a", 1);
     const struct henge_transfers_options options = {
-        .size_bytes = sizeof(options), .replicas = 1, .settle_ms = 10};
+        .size_bytes = sizeof(options), .replicas = 1, .settle_ms = 10, .is_empty = true};
     struct henge_runtime *runtime = nodes_runtime(&config);
     struct henge_node *a = nodes_start(runtime, &config, "a", NULL);
     nodes_start(runtime, &config, "b", a);
@@ -174,12 +176,14 @@ Test(transfers_calls, refuse_what_cannot_work, .timeout = CASE_LIMIT_S) {
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         struct henge_transfers_options options = wrong[i];
         options.size_bytes = sizeof(options);
+        options.is_empty = true;
         cr_expect_eq(henge_transfers_create(node, &options, &transfers), HENGE_INVALID);
     }
     memset(value, 'x', sizeof(value) - 1);
     value[sizeof(value) - 1] = '\0';
     cr_assert_eq(henge_node_set_metadata(node, "large", value), HENGE_OK);
-    cr_expect_eq(henge_transfers_create(node, NULL, &transfers), HENGE_FULL);
+    const struct henge_transfers_options valid = {.size_bytes = sizeof(valid), .is_empty = true};
+    cr_expect_eq(henge_transfers_create(node, &valid, &transfers), HENGE_FULL);
     henge_runtime_destroy(runtime);
 }
 

@@ -88,6 +88,7 @@ Test(default_tokens, are_not_chosen_unless_every_condition_holds) {
                                                 {"weight", "0"},
                                                 {"topology.store", "none"}};
     (void)start_all();
+    stores_options.is_empty = true;
     for (int i = 0; i < (int)(sizeof(exceptions) / sizeof(exceptions[0])); i++) {
         set(NEW + i, exceptions[i][0], exceptions[i][1]);
         stores_start(NEW + i, 0);

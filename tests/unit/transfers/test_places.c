@@ -221,7 +221,7 @@ Test(places, members_that_were_kept_beyond_the_delay_stay_active) {
 Test(places, a_member_that_lost_its_disk_keeps_its_place) {
     stores_start_all(MEMBERS);
     stores_stop(LAST);
-    hosts[LAST].config.data_dir[0] = '\0';
+    stores_wipe(LAST);
     stores_start(LAST, 0);
     stores[LAST][0].is_stuck = true;
     run_expecting(LAST, true, 10 * SECOND);

@@ -57,7 +57,8 @@ void world_start(struct world *world, uint32_t index) {
                                                     .replicas = WORLD_REPLICAS,
                                                     .fetches_max = WORLD_FETCHES,
                                                     .settle_ms = WORLD_SETTLE_MS,
-                                                    .keep_ms = WORLD_KEEP_MS};
+                                                    .keep_ms = WORLD_KEEP_MS,
+                                                    .is_empty = true};
     const struct henge_node *seed = NULL;
     for (uint32_t i = 0; i < WORLD_STORES && seed == NULL; i++) {
         seed = world->stores[i].node;

@@ -6,6 +6,7 @@
 #include "tools/sim/history/store/former_members.h"
 #include "tools/sim/history/store/outages.h"
 #include "tools/sim/history/store/repairs.h"
+#include "tools/sim/history/store/wrong_disks.h"
 
 static void replaced_long_ago(struct cluster *cluster) {
     outage_replace(cluster, 1, true);
@@ -41,6 +42,9 @@ const struct script directed_quorum_scripts[] = {
     {"displaced", STORE_SHAPE(5), outage_displace},
     {"superseded", STORE_SHAPE(5), outage_supersede},
     {"lost-disk", STORE_SHAPE(4), outage_lose_disk},
+    {"rolled-back", STORE_SHAPE(4), outage_roll_back},
+    {"renamed-disk", STORE_SHAPE(5), outage_rename_disk},
+    {"misplaced-data", STORE_SHAPE(4), outage_misplace_data},
     {"lost-in-drain", STORE_SHAPE(5), outage_lose_disk_in_drain},
     {"too-many-depart", STORE_SHAPE(4), outage_depart_together},
     {"hung-disk", STORE_SHAPE(5), outage_hang_disk},

@@ -8,10 +8,13 @@
 #include "tests/oracle/data/view.h"
 #include <string.h>
 
+enum { DETECTABLE_AGE_MS = 30000 };
+
 static bool has_lost_disk;
 static struct {
     struct member *member; /* NULL: there is none */
     struct saved_file *files;
+    bool is_detectable;
     write_set disk[KEYS], tombstones[KEYS];
 } snapshot;
 static uint64_t eviction_ms[STORES_MAX]; /* 0: none is planned */
@@ -33,6 +36,9 @@ void losses_begin_round(void) {
         snapshot.files = data_dir_save(member_data_dir(world.directory, member->index).chars);
         memcpy(snapshot.disk, member->disk, sizeof(member->disk));
         memcpy(snapshot.tombstones, member->tombstones, sizeof(member->tombstones));
+        snapshot.is_detectable = world.parameters.declarers == DECLARERS_ALL &&
+                                 !older_is_loaded() && draw_chance(DICE_SCHEDULE, 40);
+        world_run(snapshot.is_detectable ? DETECTABLE_AGE_MS : 0);
     }
 }
 
@@ -57,10 +63,19 @@ static void declare(struct member *member) {
     trace(member, "FAULT the operator %s its keys", member->is_restored ? "vouches for" : "erases");
     if (!member->is_restored) {
         erase(member);
+        member->starts = member->has_renamed_disk ? 0 : member->starts; /* and henge's files */
     }
+    member->has_renamed_disk = false;
+}
+
+static bool is_misplaced(const struct member *member) {
+    return member->omits_data_dir || member->lender != NULL;
 }
 
 void losses_opened(const struct member *member) {
+    if (is_misplaced(member) || member->has_renamed_disk) {
+        fail(FAILURE_API, "%s is accepted without a data_dir of its own", member->name);
+    }
     const bool is_unchecked = member->is_restored || world.parameters.declarers != DECLARERS_ALL;
     for (uint32_t key = 0; key < KEYS && is_unchecked; key++) {
         const struct key *state = &world.keys[key];
@@ -71,6 +86,11 @@ void losses_opened(const struct member *member) {
 
 void losses_refused(struct member *member) {
     tally("disks", "refused");
+    if (is_misplaced(member)) {
+        member->omits_data_dir = false;
+        member->lender = NULL;
+        return;
+    }
     /* Without the other rules, a member can lose its state, or be forgotten by all. */
     if (!member->may_be_refused && world_keeps_quorums()) {
         fail(FAILURE_API, "the disk of %s is refused, but was never given up", member->name);
@@ -109,10 +129,24 @@ static void restore_snapshot(struct member *member) {
         data_dir_restore(member_data_dir(world.directory, member->index).chars, snapshot.files);
         memcpy(member->disk, snapshot.disk, sizeof(member->disk));
         memcpy(member->tombstones, snapshot.tombstones, sizeof(member->tombstones));
-        declare(member);
+        if (snapshot.is_detectable) {
+            tally("snapshots and refused disks", "not declared");
+            member->may_be_refused = true;
+        } else {
+            declare(member);
+        }
         snapshot.files = NULL;
         snapshot.member = NULL;
     }
+}
+
+static void misplace_data(struct member *member) {
+    const struct member *other = faults_pick_member();
+    const bool shares = other != NULL && other->is_open && draw_chance(DICE_SCHEDULE, 50);
+    tally("disks", shares ? "shared" : "not configured");
+    trace(member, "FAULT it has the data_dir of %s", shares ? other->name : "no member");
+    member->lender = shares ? other : NULL;
+    member->omits_data_dir = !shares;
 }
 
 /* Returns whether it has. */
@@ -123,6 +157,10 @@ static bool give_up(struct member *member, const char *fault) {
     }
     member->is_retired = member->should_drain = member->has_old_disk = true;
     member_add(world.stores_used, 0);
+    if (world.parameters.declarers == DECLARERS_ALL && !older_is_loaded() &&
+        draw_chance(DICE_SCHEDULE, 25)) {
+        misplace_data(&world.members[world.stores_used - 1]);
+    }
     return true;
 }
 
@@ -172,14 +210,35 @@ static void start_empty_group(struct member *member) {
     network_changed();
 }
 
+static void boot_renamed_disk(struct member *old) {
+    for (old = world.members; old < world.members + world.stores_used && !old->has_old_disk;) {
+        old++;
+    }
+    if (old == world.members + world.stores_used || world.stores_used == STORES_MAX ||
+        set_count(world_roster()) == STORES_AT_ONCE_MAX || older_is_loaded()) {
+        return;
+    }
+    struct member *member = &world.members[world.stores_used];
+    member_add(world.stores_used, 0);
+    tally("disks", "renamed");
+    trace(member, "FAULT it boots with the disk of %s", old->name);
+    const struct text path = member_data_dir(world.directory, member->index);
+    data_dir_reset(path.chars);
+    data_dir_restore(path.chars, data_dir_save(member_data_dir(world.directory, old->index).chars));
+    memcpy(member->disk, old->disk, sizeof(old->disk));
+    memcpy(member->tombstones, old->tombstones, sizeof(old->tombstones));
+    memset(old->disk, 0, sizeof(old->disk));
+    memset(old->tombstones, 0, sizeof(old->tombstones));
+    member->starts = 1; /* so it keeps that data_dir */
+    member->is_empty = old->has_old_disk = false;
+    member->has_renamed_disk = member->may_be_refused = true;
+}
+
 const struct fault disk_faults[] = {
-    FAULT(losses_empty_disk, 1, 1, 50),
-    FAULT(restore_snapshot, 1, 1, 50),
-    FAULT(replace_machine, 1, 1, 60),
-    FAULT(evict_machine, 1, 1, 60),
-    FAULT(boot_old_disk, 2, 1, 90),
-    FAULT(start_empty_group, 1, 1, 40),
-    {NULL, NULL, 0, 0, 0},
+    FAULT(losses_empty_disk, 1, 1, 50), FAULT(restore_snapshot, 1, 1, 50),
+    FAULT(replace_machine, 1, 1, 60),   FAULT(evict_machine, 1, 1, 60),
+    FAULT(boot_old_disk, 2, 1, 90),     FAULT(start_empty_group, 1, 1, 40),
+    FAULT(boot_renamed_disk, 1, 1, 50), {NULL, NULL, 0, 0, 0},
 };
 
 void losses_tick(void) {

@@ -171,7 +171,8 @@ static void config_of(const struct machine *machine, struct henge_config *config
     snprintf(config->label, sizeof(config->label), "%s", machine->label);
     snprintf(config->role, sizeof(config->role), "%s", machine->role);
     snprintf(config->zone, sizeof(config->zone), "%s", machine->zone);
-    snprintf(config->data_dir, sizeof(config->data_dir), "%s", machine->data_dir);
+    snprintf(config->data_dir, sizeof(config->data_dir), "%s",
+             machine->wrong_data_dir != NULL ? machine->wrong_data_dir : machine->data_dir);
     format_address(machine->host, config->bind, sizeof(config->bind));
     config->weight = machine->weight;
     config->vnodes = machine->vnodes != 0 ? machine->vnodes : config->vnodes;
@@ -260,7 +261,7 @@ void machine_start(struct machine *machine) {
 void machine_save(struct machine *machine) {
     struct fleet *fleet = machine->fleet;
     struct henge_config config;
-    if (machine->data_dir[0] != '\0') {
+    if (machine->data_dir[0] != '\0' && machine->wrong_data_dir == NULL) {
         config_of(machine, &config);
         maintain(machine);
         member_files_save(&config, machine->node, machine->reader, wall_ms(fleet),

@@ -213,8 +213,9 @@ static void open_transfers(struct engine *engine) {
                                                     .is_restored = is_restored};
     const enum henge_status status =
         henge_transfers_create(engine->machine->node, &options, &engine->transfers);
-    ASSERT(status == HENGE_OK || status == HENGE_CONFLICT);
-    engine->is_refused = status == HENGE_CONFLICT;
+    ASSERT(status == HENGE_OK || status == HENGE_CONFLICT ||
+           (status == HENGE_INVALID && engine->machine->wrong_data_dir != NULL));
+    engine->is_refused = status != HENGE_OK;
 }
 
 static bool has_work(const struct engine *engine) {

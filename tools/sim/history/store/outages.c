@@ -7,6 +7,7 @@
 #include "tools/sim/history/store/former_members.h"
 #include "tools/sim/history/store/procedures.h"
 #include "tools/sim/history/store/repairs.h"
+#include "tools/sim/history/store/wrong_disks.h"
 #include <string.h>
 
 /* Restarts. */
@@ -198,6 +199,9 @@ static const struct outage {
                {outage_start_unanswered, 3, 3, CLUSTER_MEMBERS_MAX - 1},
                {outage_depart_together, 6, 3, OUTAGE_MEMBERS_MAX},
                {outage_hang_disk, 3, 3, CLUSTER_MEMBERS_MAX},
+               {outage_roll_back, 6, 3, CLUSTER_MEMBERS_MAX},
+               {outage_rename_disk, 4, 4, OUTAGE_MEMBERS_MAX},
+               {outage_misplace_data, 3, 3, OUTAGE_MEMBERS_MAX - 1},
                {outage_restart_all, 4, 3, CLUSTER_MEMBERS_MAX},
                {outage_restart_others, 12, 3, CLUSTER_MEMBERS_MAX}};
 
