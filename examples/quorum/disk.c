@@ -6,8 +6,10 @@
 
 #include <endian.h>
 #include <err.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 
 enum { PAGE_BYTES = 256 * 1024 };
 
@@ -19,9 +21,41 @@ struct table_key {
     char key[KEY_BYTES_MAX];
 };
 
+static const char *path; /* of the process's only database */
+
+/* LMDB reports a partial write as EIO, but the usual cause is a volume that has just filled up. */
+static bool is_volume_full(int error) {
+    struct statvfs volume;
+    return error == ENOSPC || error == EDQUOT ||
+           (error == EIO && statvfs(path, &volume) == 0 &&
+            volume.f_bavail * volume.f_frsize < PAGE_BYTES);
+}
+
+static const char *explain(int error) {
+    if (is_volume_full(error)) {
+        return "The disk is full, but the data is intact. Free space or enlarge it, and restart";
+    }
+    switch (error) {
+    case MDB_MAP_FULL:
+        return "It is full, but intact. Raise MAP_BYTES in disk.c, and restart";
+    case EIO:
+    case MDB_CORRUPTED:
+    case MDB_PAGE_NOTFOUND:
+    case MDB_INVALID:
+        return "The disk or the file is damaged. If the other members are up, start with an empty "
+               "data_dir, and this one fetches its keys from them";
+    case EACCES:
+    case EROFS:
+        return "Check the directory's owner, and that its volume is mounted for writing";
+    default:
+        return "Nothing has been erased. Fix the cause, and restart";
+    }
+}
+
 static void check(int error) {
     if (error != MDB_SUCCESS) {
-        errx(EXIT_FAILURE, "cannot use the database: %s", mdb_strerror(error));
+        errx(EXIT_FAILURE, "cannot use the database in %s (%s). %s", path, mdb_strerror(error),
+             explain(error));
     }
 }
 
@@ -48,6 +82,7 @@ void disk_commit(MDB_txn *txn) {
 }
 
 void disk_open(struct disk *disk, const char *directory) {
+    path = directory;
     check(mdb_env_create(&disk->env));
     check(mdb_env_set_mapsize(disk->env, MAP_BYTES));
     check(mdb_env_open(disk->env, directory, MDB_NOTLS, 0600));
