@@ -154,6 +154,11 @@ enum mutant {
     MUTANT_DATA_DIR_OPTIONAL,
     MUTANT_DIRECTORY_SHARED,
     MUTANT_RENAMED_DISK_ACCEPTED,
+    /* Dead members that hold nothing; tests/unit/transfers/test_votes.c. */
+    MUTANT_DEAD_JOINER_KEPT,
+    MUTANT_JOINER_REMOVED_IN_OUTAGE,
+    MUTANT_RETIRED_MEMBER_VOTES,
+    MUTANT_VOTE_RELEASED_UNASKED,
     /* The coordinator of a managed topology (services/topology/coordinator). */
     MUTANT_RESTART_KEEPS_TOKEN,
     MUTANT_EMPTY_DISK_UNRECORDED,

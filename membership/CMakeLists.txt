@@ -16,7 +16,7 @@ henge_room(membership
         owners/own_side.c owners/owner_removals.c owners/owners.c
         owners/quorum_check.c owners/removal_plan.c owners/repair.c owners/replacements.c
         owners/saved_votes.c owners/saving.c owners/storage_policy.c owners/verify.c
-        owners/versions.c
+        owners/dead_joiners.c owners/versions.c owners/vote_release.c
         protocol/dissemination/anti_entropy.c protocol/dissemination/broadcast.c
         protocol/dissemination/comparison.c protocol/dissemination/death_times.c
         protocol/dissemination/gossip.c protocol/dissemination/gossip_send.c

@@ -2,6 +2,8 @@
  * decisions, and forwards the commands and queries of membership.h. */
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
+#include "membership/owners/vote_release.h"
+#include "membership/votes.h"
 
 /* Decisions. */
 
@@ -59,6 +61,10 @@ void membership_back_transfers(struct membership *membership) {
     owners_back_transfers(membership->owners);
 }
 
+void membership_permit_release(struct membership *membership, bool holds_nothing) {
+    vote_release_permit(membership->owners, holds_nothing);
+}
+
 bool membership_restore_missing(struct membership *membership, const struct missing_member *member,
                                 uint64_t now_ns) {
     membership->state.now_ns = now_ns;
@@ -76,6 +82,10 @@ enum henge_status membership_restore_owners(struct membership *membership,
 }
 
 /* Queries. */
+
+const struct record *membership_removed_voter(const struct membership *membership) {
+    return vote_release_candidate(membership->owners);
+}
 
 uint64_t membership_owners_digest(const struct membership *membership) {
     return owners_saved_digest(membership->owners);

@@ -44,6 +44,19 @@ void removals_withheld_describe(const struct henge_node *node, struct henge_cond
                      first_step(limit), limit == REMOVAL_NO_MAJORITY ? " --yes" : "");
 }
 
+void last_vote_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    const struct head_count count = membership_head_count(node->gossip->membership);
+    const uint32_t up = count.alive + count.suspect, total = head_count_total(count);
+    if (node->store_links != NULL && count.missing > 0 && is_majority(up, total) &&
+        !is_majority(up - 1, total)) {
+        const struct henge_condition_state plain = *out;
+        CONDITION_CAUSE(out,
+                        "%.290s; only %u of %u servers are up, so one more failure would cost "
+                        "the majority",
+                        plain.cause, up, total);
+    }
+}
+
 enum { KEPT_TEXT_BYTES = HENGE_CONDITION_TEXT_BYTES };
 
 /* Appends a setting to the list if the node uses another value than the configured one. */

@@ -9,6 +9,7 @@
 #include "core/faults/serving.h"
 #include "core/roles/store_departure.h"
 #include "core/roles/store_link.h"
+#include "core/roles/store_votes.h"
 #include "core/roles/store_watch.h"
 #include "core/events/subscriptions.h"
 #include "core/roles/placement_writer.h"
@@ -270,6 +271,7 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
             view_publisher_step(node, conditions_routing_fault(node), now_ns);
         conditions_step(node, now_ns);
         store_links_step(node);
+        store_votes_step(node);
         loop->key_id = 0;
         gossip_role_outcomes(node, now_ns);
         placement_writer_check(node);

@@ -97,6 +97,7 @@ void owners_step(struct owners *owners, const struct owners_context *context) {
     }
     expiry_step(&owners->expiry, &owners->list, owners->state);
     majority_step(owners, context->watermark_ns, &context->claim);
+    vote_release_step(owners);
     repair_step(owners);
     storage_policy_step(owners);
     saving_step(owners);
@@ -104,7 +105,8 @@ void owners_step(struct owners *owners, const struct owners_context *context) {
 
 uint64_t owners_deadline(const struct owners *owners) {
     const struct node_state *state = owners->state;
-    return time_earlier(time_earlier(majority_deadline(owners), repair_deadline(owners)),
+    const uint64_t asking_ns = time_earlier(repair_deadline(owners), vote_release_deadline(owners));
+    return time_earlier(time_earlier(majority_deadline(owners), asking_ns),
                         time_earlier(expiry_deadline(&owners->expiry, state),
                                      owner_removals_deadline(&owners->removals, state)));
 }

@@ -19,7 +19,7 @@
  * list is ranked like a peer's, unless it has another cluster's label, and is then ignored.
  *
  * With the storage policy, a dead owner also stays in the ring until a majority removes it
- * (owner_removals.h).
+ * (owner_removals.h). If it then holds no data, it needs no substitute (vote_release.h).
  *
  * The object takes events, and hands the decisions that change the member table to its host. Other
  * modules read the list through node_state.owners. Gossip thread only. */

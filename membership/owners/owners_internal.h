@@ -5,6 +5,7 @@
  *     repair.c          compares and merges lists
  *     majority.c        the phases of a starting node, and confirmation
  *     storage_policy.c  which dead members stay in the ring
+ *     vote_release.c    when a removed member stops counting
  *     saving.c          saves and restores the list
  *     verify.c          the invariants */
 #ifndef MEMBERSHIP_OWNERS_OWNERS_INTERNAL_H
@@ -18,6 +19,7 @@
 #include "membership/owners/owner_removals.h"
 #include "membership/owners/replacements.h"
 #include "membership/owners/saved_votes.h"
+#include "membership/owners/vote_release.h"
 
 enum phase {
     PHASE_ALONE,    /* this process has met no other member yet */
@@ -44,6 +46,7 @@ struct owners {
     struct repair repair;
     struct expiry expiry;
     struct owner_removals removals;
+    struct vote_release release;
     struct saved_votes *saved;           /* NULL once this node is informed */
     uint64_t members_digest, changed_ns; /* of the owners; when that last changed */
     bool has_saved_ring; /* its version also covers the members that are restored with it */

@@ -215,6 +215,7 @@ static void receive_list(struct owners *owners, const struct fetched_list *fetch
     const enum list_rank rank = rank_of(owners, &peer, &own);
     owners->repair.has_answer = true;
     note_rank(owners, rank);
+    vote_release_answered(owners, fetched->sender, &peer, &own);
     if (rank != RANK_OBSOLETE) {
         majority_answered(owners, &fetched->header);
     }

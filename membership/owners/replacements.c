@@ -169,12 +169,14 @@ void replacements_follow(struct replacements *replacements, struct owner_list *l
     }
 }
 
+static const char by_substitute[] = "a majority has confirmed its substitute";
+
 /* `role` is that of the substitute, or NULL if this node has not seen one. */
 static void replace(struct role_succession *role, struct owner_list *list, struct node_state *state,
-                    struct missing_member *entry) {
+                    struct missing_member *entry, const char *reason) {
     struct missing_member replaced = *entry;
     replaced.is_replaced = true;
-    owner_list_update(list, state, entry, &replaced, "a majority has confirmed its substitute");
+    owner_list_update(list, state, entry, &replaced, reason);
     if (role != NULL) {
         role->substitutes--;
     }
@@ -204,7 +206,7 @@ void replacements_confirm(struct replacements *replacements, struct owner_list *
         struct missing_member *entry;
         while (role->substitutes > 0 && (entry = first_vacancy(&list->missing, role)) != NULL &&
                entry->noted_ns <= before_ns) {
-            replace(role, list, state, entry);
+            replace(role, list, state, entry, by_substitute);
         }
         role->substitutes = count_vacancies(list, role, role->substitutes);
         if (role->substitutes == 0 && role->spare_generation == 0) {
@@ -224,7 +226,7 @@ void replacements_adopt(struct replacements *replacements, struct owner_list *li
         struct role_succession *candidate = &replacements->roles[i];
         role = candidate->substitutes > 0 && is_vacancy_in(entry, candidate) ? candidate : NULL;
     }
-    replace(role, list, state, entry);
+    replace(role, list, state, entry, role != NULL ? by_substitute : "a peer lists it so");
 }
 
 static bool is_in_ring(const struct node_state *state, const struct missing_member *entry) {
@@ -288,7 +290,7 @@ void replacements_start_over(struct replacements *replacements, struct owner_lis
     struct missing_member *entry;
     for (uint32_t index = 0; (entry = missing_next(&state->owners->missing, &index)) != NULL;) {
         if (entry->is_confirmed) {
-            replace(NULL, list, state, entry);
+            replace(NULL, list, state, entry, by_substitute);
         }
     }
     replacements_reset(replacements, state);

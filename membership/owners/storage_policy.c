@@ -1,5 +1,6 @@
 /* storage_policy.c - the storage policy: which dead members stay in the ring. Connects
- * owner_removals.h to this node's majority. */
+ * owner_removals.h and dead_joiners.h to this node's majority. */
+#include "membership/owners/dead_joiners.h"
 #include "membership/owners/owners_internal.h"
 
 static void merge_removal(struct owners *owners, uint32_t slot, enum merge_origin origin) {
@@ -16,6 +17,9 @@ static void remove_owner(void *owners, uint32_t slot) {
 }
 
 void storage_policy_step(struct owners *owners) {
+    if (owner_removals_deadline(&owners->removals, owners->state) <= owners->state->now_ns) {
+        dead_joiners_remove(owners->state, majority_since(owners), remove_owner, owners);
+    }
     owner_removals_step(&owners->removals, owners->state, majority_since(owners), remove_owner,
                         owners);
 }

@@ -40,8 +40,8 @@ henge_test_program(mixed_cluster mixed/library.c mixed/member.c mixed/mixed_clus
 target_link_libraries(mixed_cluster PRIVATE sim_runs simulation ${CMAKE_DL_LIBS})
 add_dependencies(mixed_cluster henge_shared henge_sim)
 
-henge_test_program(test_mixed_lists mixed/fleet.c mixed/test_mixed_lists.c)
-target_link_libraries(test_mixed_lists PRIVATE runtime simulation PkgConfig::CRITERION ${CMAKE_DL_LIBS})
+henge_test_program(test_mixed_lists mixed/fleet.c mixed/test_mixed_lists.c mixed/test_mixed_stores.c)
+target_link_libraries(test_mixed_lists PRIVATE transfers runtime simulation PkgConfig::CRITERION ${CMAKE_DL_LIBS})
 
 henge_compat_test(build released)
 henge_compat_test(programs programs.sh NEEDS henge_admin_shared)

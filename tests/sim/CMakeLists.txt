@@ -75,6 +75,7 @@ if(TARGET mutant_protocol)
     henge_sim_test(history_mutants TIER ci SOURCES history_mutants.c LINK sim_history)
     add_library(mutant_transfers OBJECT EXCLUDE_FROM_ALL)
     henge_link_mutants(mutant_transfers transfers)
+    target_sources(mutant_transfers PRIVATE ${PROJECT_SOURCE_DIR}/membership/owners/vote_release.c)
     target_compile_definitions(mutant_transfers PUBLIC HENGE_MUTANTS=1)
     target_link_libraries(history_mutants PRIVATE mutant_transfers)
     set_target_properties(history_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
@@ -83,7 +84,8 @@ henge_seeds(seeds 12)
 henge_sim_test(sim_quorum_histories TIER ci SANITIZED long
     PROGRAM henge_sim ARGUMENTS --history --store --quorum all --seeds ${seeds})
 foreach(name restart-in-outage replaced-long-ago many-replacements evicted-disk two-evicted
-        cold-eviction empty-group unanswered superseded lost-in-drain too-many-depart hung-disk)
+        cold-eviction empty-group unanswered superseded lost-in-drain too-many-depart hung-disk
+        dead-joiner retired-voter)
     henge_sim_test(sim_quorum_${name} TIER ci SANITIZED long
         PROGRAM henge_sim ARGUMENTS --history --store --quorum all --scenario ${name} --seeds 2)
 endforeach()

@@ -26,6 +26,8 @@ static const struct search {
     SEARCH(DISK_COUNTER_IGNORED, "rolled-back", WRONG_DATA | 1U << FINDING_KEY_REVIVED),
     SEARCH(RENAMED_DISK_ACCEPTED, "renamed-disk", 1U << FINDING_KEY_REVIVED),
     SEARCH(SETTLED_IGNORES_HOLDERS, "undone-join", 1U << FINDING_KEY_REVIVED),
+    SEARCH(RETIRED_MEMBER_VOTES, "dead-joiner", 1U << FINDING_QUORUM_LOST),
+    SEARCH(RETIRED_MEMBER_VOTES, "retired-voter", 1U << FINDING_QUORUM_LOST),
 };
 
 static struct findings run(const char *name, uint64_t seed, enum mutant mutant) {

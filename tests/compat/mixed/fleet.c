@@ -2,12 +2,14 @@
 #include "tests/compat/mixed/fleet.h"
 #include "base/clock.h"
 #include "henge/henge.h"
+#include "henge/transfers.h"
 #include "services/simulation/network.h"
 #include <criterion/criterion.h>
 #include <dlfcn.h>
 #include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #define FOR_EACH(host, set)                                                                        \
     for (int host = 0; host < HOSTS_MAX; host++)                                                   \
@@ -15,22 +17,26 @@
 
 /* The public function of that name in the host's release. */
 #define CALL(host, name)                                                                           \
-    ((fleet.upgraded & HOST(host)) != 0 ? henge_##name                                             \
-                                        : __extension__(__typeof__(&henge_##name))                 \
-                                              dlsym(fleet.released, "henge_" #name))
+    (fleet.machines[host].is_upgraded ? henge_##name                                               \
+                                      : __extension__(__typeof__(&henge_##name))                   \
+                                            dlsym(fleet.released, "henge_" #name))
 
 enum { HOSTS_MAX = 16, SETTINGS_MAX = 4, ADDRESS_BYTES = 32, WINDOW_BYTES = 1 << 18 };
+enum { STORE_POLL_MS = 100 };
 
 struct machine {
     struct henge_runtime *runtime; /* NULL while it is off */
     struct henge_node *node;
+    struct henge_transfers *transfers;
     uint64_t due_ns;
     int side;
+    bool is_upgraded, has_disk;
 };
 
 static struct fleet {
     void *released;
-    unsigned upgraded;
+    unsigned upgraded, stalled;
+    bool has_stores;
     uint64_t now_ns, random_seed;
     struct simnet *network;
     struct machine machines[HOSTS_MAX];
@@ -76,7 +82,7 @@ static void poll_host(int host) {
     machine->due_ns = time_earlier(due_ns, simnet_input_ns(fleet.network, (uint32_t)host));
 }
 
-void fleet_run(uint64_t ms) {
+static void run_nodes(uint64_t ms) {
     const uint64_t end_ns = fleet.now_ns + ms * NS_PER_MS;
     const unsigned hosts = running();
     FOR_EACH(host, hosts) {
@@ -93,6 +99,32 @@ void fleet_run(uint64_t ms) {
             if (fleet.machines[host].due_ns <= fleet.now_ns) {
                 poll_host(host);
             }
+        }
+    }
+}
+
+static void poll_store(int host) {
+    struct machine *machine = &fleet.machines[host];
+    struct henge_transfer_event event;
+    uint64_t due_ns;
+    cr_assert_eq(CALL(host, node_maintain)(machine->node), HENGE_OK);
+    cr_assert_eq(CALL(host, transfers_poll)(machine->transfers, fleet.now_ns, &due_ns), HENGE_OK);
+    while (CALL(host, transfers_next)(machine->transfers, &event) == HENGE_OK) {
+        if (event.type == HENGE_TRANSFER_FETCH && (fleet.stalled & HOST(host)) == 0) {
+            cr_assert_eq(CALL(host, transfers_arrived)(machine->transfers, event.id), HENGE_OK);
+        }
+    }
+}
+
+void fleet_run(uint64_t ms) {
+    if (!fleet.has_stores) {
+        run_nodes(ms);
+        return;
+    }
+    for (uint64_t passed_ms = 0; passed_ms < ms; passed_ms += STORE_POLL_MS) {
+        run_nodes(STORE_POLL_MS);
+        FOR_EACH(host, running()) {
+            poll_store(host);
         }
     }
 }
@@ -144,6 +176,18 @@ void fleet_set(const char *key, const char *value) {
     fleet.values[fleet.settings_count++] = value;
 }
 
+void fleet_use_stores(void) {
+    fleet.has_stores = true;
+}
+
+void fleet_stall_fetches(unsigned set) {
+    fleet.stalled = set;
+}
+
+void fleet_upgrade(unsigned set) {
+    fleet.upgraded |= set;
+}
+
 /* Starting and stopping. */
 
 static void name_of(int host, char name_out[HENGE_NAME_BYTES]) {
@@ -158,7 +202,8 @@ static void configure(int host, struct henge_config *config) {
     }
     name_of(host, config->name);
     snprintf(config->bind, sizeof(config->bind), "127.0.0.1:%d", SIMNET_FIRST_PORT + host);
-    snprintf(config->data_dir, sizeof(config->data_dir), "%s", fleet.directory);
+    snprintf(config->data_dir, sizeof(config->data_dir), "%s/%d", fleet.directory, host);
+    (void)mkdir(config->data_dir, S_IRWXU);
     config->threads = 0;
     config->insecure = true;
     config->nodes_max = 1;
@@ -176,6 +221,7 @@ static void boot(int host) {
     const struct henge_runtime_options options = {
         .size_bytes = sizeof(options), .log = &log, .clock = &clock, .transport = &transport};
     struct henge_config config;
+    machine->is_upgraded = (fleet.upgraded & HOST(host)) != 0;
     configure(host, &config);
     cr_assert_eq(CALL(host, runtime_create)(&config, &options, &machine->runtime, NULL, 0),
                  HENGE_OK);
@@ -193,13 +239,25 @@ void fleet_join(int host, int seed) {
     cr_assert_eq(CALL(host, node_join)(fleet.machines[host].node, seeds, 1, 0), HENGE_TIMEOUT);
 }
 
+static void open_store(int host) {
+    struct machine *machine = &fleet.machines[host];
+    const struct henge_transfers_options options = {
+        .size_bytes = sizeof(options), .is_empty = !machine->has_disk, .has_quorum_writes = true};
+    cr_assert_eq(CALL(host, transfers_create)(machine->node, &options, &machine->transfers),
+                 HENGE_OK);
+    machine->has_disk = true;
+}
+
 void fleet_start(unsigned set, int seed) {
     FOR_EACH(host, set) {
         boot(host);
         if (host != seed) {
             fleet_join(host, seed);
         }
-        fleet_run(20);
+        run_nodes(20);
+        if (fleet.has_stores) {
+            open_store(host);
+        }
     }
 }
 
@@ -208,6 +266,9 @@ void fleet_crash(unsigned set) {
         struct machine *machine = &fleet.machines[host];
         struct henge_runtime *runtime = machine->runtime;
         machine->runtime = NULL; /* nothing is sent while it exits */
+        if (fleet.has_stores) {
+            CALL(host, transfers_destroy)(machine->transfers);
+        }
         CALL(host, node_destroy)(machine->node);
         CALL(host, runtime_destroy)(runtime);
     }
@@ -223,14 +284,14 @@ unsigned fleet_with_majority(void) {
     return set;
 }
 
-unsigned fleet_ring_on(int host) {
+static unsigned ring_on(int host, enum henge_ring_which which) {
     struct henge_reader *reader;
     const struct henge_view *view;
     char name[HENGE_NAME_BYTES];
     unsigned set = 0;
     cr_assert_eq(CALL(host, reader_create)(fleet.machines[host].node, "test", &reader), HENGE_OK);
     CALL(host, reader_begin)(reader, &view);
-    const struct henge_ring *ring = CALL(host, view_ring)(view, HENGE_RING_CURRENT);
+    const struct henge_ring *ring = CALL(host, view_ring)(view, which);
     FOR_EACH(member, ~0U) {
         name_of(member, name);
         set |= CALL(host, ring_slot_of)(ring, name) != HENGE_NO_SLOT ? HOST(member) : 0;
@@ -238,6 +299,14 @@ unsigned fleet_ring_on(int host) {
     CALL(host, reader_end)(reader);
     CALL(host, reader_destroy)(reader);
     return set;
+}
+
+unsigned fleet_ring_on(int host) {
+    return ring_on(host, HENGE_RING_CURRENT);
+}
+
+unsigned fleet_next_ring_on(int host) {
+    return ring_on(host, HENGE_RING_NEXT);
 }
 
 static unsigned missing_on(int host) {

@@ -15,6 +15,12 @@ void fleet_begin(unsigned upgraded, uint64_t seed);
 void fleet_end(void);
 /* Sets an option for every later start. The strings must stay valid. */
 void fleet_set(const char *key, const char *value);
+/* Every host that starts later runs a quorum store without data. */
+void fleet_use_stores(void);
+/* The fetches of exactly these hosts do not arrive. Those that have begun never do. */
+void fleet_stall_fetches(unsigned set);
+/* These hosts run this build from their next start. */
+void fleet_upgrade(unsigned set);
 void fleet_run(uint64_t ms);
 
 /* Starts each host, and lets it join through `seed`. */
@@ -27,6 +33,7 @@ void fleet_move(unsigned set, int side);
 unsigned fleet_with_majority(void);
 /* The members of this host's current ring. */
 unsigned fleet_ring_on(int host);
+unsigned fleet_next_ring_on(int host);
 /* Every host of the set misses exactly these owners. */
 void fleet_expect_missing(unsigned set, unsigned missing);
 

@@ -13,7 +13,7 @@ henge_unit_test(test_places TIER ci
     SOURCES test_places.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK transfers simulation)
 set(quorum_sources test_creation.c test_departures.c test_directories.c test_usable_copies.c
-    test_old_disks.c test_quorum_writes.c test_retirement.c stores.c
+    test_old_disks.c test_quorum_writes.c test_retirement.c test_votes.c stores.c
     ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
 henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transfers simulation)
 
@@ -24,6 +24,8 @@ if(HENGE_SANITIZE STREQUAL "")
     target_sources(quorum_mutants PRIVATE ${PROJECT_SOURCE_DIR}/core/roles/store_departure.c
         ${PROJECT_SOURCE_DIR}/core/roles/store_watch.c
         ${PROJECT_SOURCE_DIR}/membership/protocol/lifecycle/place.c)
+    target_sources(quorum_mutants PRIVATE ${PROJECT_SOURCE_DIR}/membership/owners/dead_joiners.c
+        ${PROJECT_SOURCE_DIR}/membership/owners/vote_release.c)
     target_compile_definitions(quorum_mutants PRIVATE HENGE_MUTANTS=1)
     target_link_libraries(quorum_mutants PRIVATE simulation PkgConfig::CRITERION)
     set_target_properties(quorum_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
@@ -42,4 +44,8 @@ if(HENGE_SANITIZE STREQUAL "")
     henge_mutant_test(quorum DATA_DIR_OPTIONAL directories/only_a_store)
     henge_mutant_test(quorum DIRECTORY_SHARED directories/a_second_node)
     henge_mutant_test(quorum RENAMED_DISK_ACCEPTED directories/a_renamed_disk)
+    henge_mutant_test(quorum DEAD_JOINER_KEPT votes/a_dead_joiner)
+    henge_mutant_test(quorum JOINER_REMOVED_IN_OUTAGE votes/a_joiner_stays)
+    henge_mutant_test(quorum RETIRED_MEMBER_VOTES votes/a_retired_member)
+    henge_mutant_test(quorum VOTE_RELEASED_UNASKED votes/no_vote_goes)
 endif()

@@ -113,6 +113,18 @@ void act_restore(struct server *server) {
     server_lose_data(server);
 }
 
+/* After a power failure without a data_dir, the first to start found a cluster without the rest. */
+static bool is_forgotten(const struct cluster *cluster, const struct server *server) {
+    const struct servers nodes = cluster_side(cluster, 0);
+    bool is_listed = false;
+    for (uint32_t i = 0; i < nodes.count; i++) {
+        is_listed |=
+            inspect_listing(nodes.all[i]->machine.node, server->machine.name) != LISTING_NONE;
+    }
+    return !cluster->shape.has_data_dirs && !server->may_be_dropped && nodes.count > 0 &&
+           !is_listed;
+}
+
 void act_start(struct cluster *cluster, struct server *server, enum disk disk) {
     static const char *const texts[] = {[DISK_KEPT] = "",
                                         [DISK_MOVED] = " at a new address",
@@ -136,6 +148,8 @@ void act_start(struct cluster *cluster, struct server *server, enum disk disk) {
     /* One that was replaced meanwhile is a newcomer, and can be a substitute in turn. */
     if (server->fate == FATE_AWAY) {
         server->may_lack_vote = machine->side != 0 || !cluster_keeps_majority(cluster, 0, 0);
+        cluster->substitutes[server->role]++;
+    } else if (is_forgotten(cluster, server)) {
         cluster->substitutes[server->role]++;
     }
     boot(cluster, server);

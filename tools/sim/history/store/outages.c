@@ -118,6 +118,39 @@ void outage_undo_join(struct cluster *cluster) {
     step_end_outage(cluster);
 }
 
+/* The manual gives the cluster a while to do without a member that holds nothing. */
+static void crash_one_more(struct cluster *cluster, struct server *dead) {
+    struct store *store = store_of(cluster);
+    cluster_wait(cluster, QUORUM_REMOVAL_DELAY_PERIODS + 6 * DEATH_PERIODS);
+    dead->fate = FATE_REPLACED;
+    if (store_has_place(store, dead) || !store->is_strict) {
+        step_evict(cluster, dead);
+    }
+    store_settle(store);
+    act_crash(cluster, any_member(cluster), between(&cluster->random, STOP_KILL, STOP_POWER));
+    cluster_wait(cluster, DEATH_PERIODS);
+    store->has_outage = false;
+    store_judge_quorums(store);
+    store->has_outage = true;
+    step_end_outage(cluster);
+}
+
+void outage_lose_joiner(struct cluster *cluster) {
+    step_begin_outage(cluster, "a server dies while it joins, and later another one");
+    struct server *joiner = act_add(cluster, ROLE_PLAIN, emptiest_zone(cluster, ROLE_PLAIN), 0);
+    engine_of(joiner)->options.fetch_ms = STORE_PATIENCE * cluster->shape.period_ms;
+    cluster_wait(cluster, between(&cluster->random, 2, DEATH_PERIODS));
+    step_crash(cluster, joiner);
+    crash_one_more(cluster, joiner);
+}
+
+void outage_outlast_retired(struct cluster *cluster) {
+    struct server *victim = any_member(cluster);
+    step_begin_outage(cluster, "a server dies without a substitute, and later another one");
+    step_crash(cluster, victim);
+    crash_one_more(cluster, victim);
+}
+
 void outage_supersede(struct cluster *cluster) {
     struct server *old = any_member(cluster);
     struct server *successor = cluster_add(cluster, ROLE_PLAIN, old->machine.zone);
@@ -192,6 +225,8 @@ static const struct outage {
                {outage_outlast_delay, 10, 3, CLUSTER_MEMBERS_MAX},
                {outage_displace, 12, 3, CLUSTER_MEMBERS_MAX - 1},
                {outage_undo_join, 4, 3, CLUSTER_MEMBERS_MAX - 1},
+               {outage_lose_joiner, 4, 3, CLUSTER_MEMBERS_MAX - 1},
+               {outage_outlast_retired, 3, 4, CLUSTER_MEMBERS_MAX},
                {outage_supersede, 8, 3, CLUSTER_MEMBERS_MAX},
                {outage_lose_disk, 7, 3, CLUSTER_MEMBERS_MAX},
                {outage_lose_disk_in_drain, 6, 4, CLUSTER_MEMBERS_MAX},

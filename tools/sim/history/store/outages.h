@@ -25,6 +25,10 @@ void outage_lose_disk(struct cluster *cluster);
 void outage_lose_disk_in_drain(struct cluster *cluster);
 /* A member joins, another fails before the old owners have deleted, and the first is lost. */
 void outage_undo_join(struct cluster *cluster);
+/* A member dies while it joins. When another one crashes later, all keys must have a quorum. */
+void outage_lose_joiner(struct cluster *cluster);
+/* The same for a member that is retired without a substitute. Needs four members. */
+void outage_outlast_retired(struct cluster *cluster);
 /* Draws one of those, one of former_members.h or empty_servers.h, or a procedure, in some cases
  * with packet loss. */
 void outage_run_any(struct cluster *cluster);

@@ -1,0 +1,73 @@
+/* A quorum store that is partly upgraded: both releases have the same rings and the same votes. */
+#include "tests/compat/mixed/fleet.h"
+#include <criterion/criterion.h>
+
+TestSuite(mixed_stores, .fini = fleet_end, .timeout = 240);
+
+enum { RETIRED = 4, JOINER = 5 };
+
+static void expect_one_ring(unsigned set, unsigned ring) {
+    for (int host = 0; HOST(host) <= set; host++) {
+        if ((set & HOST(host)) != 0) {
+            cr_assert_eq(fleet_ring_on(host), ring, "h%d", host);
+            cr_assert_eq(fleet_next_ring_on(host), ring, "h%d", host);
+        }
+    }
+}
+
+static void form_and_upgrade(unsigned set, unsigned upgraded, uint64_t seed) {
+    fleet_begin(0, seed);
+    fleet_set("ring.policy", "storage");
+    fleet_set("ring.await_data", "yes");
+    fleet_set("ring.removal_delay_ms", "100s");
+    fleet_use_stores();
+    fleet_start(set, 0);
+    fleet_run(MINUTE);
+    fleet_upgrade(upgraded);
+    for (int host = 0; HOST(host) <= set; host++) {
+        if ((set & upgraded & HOST(host)) != 0) {
+            fleet_crash(HOST(host));
+            fleet_start(HOST(host), host == 0 ? 1 : 0);
+            fleet_run(30 * SECOND);
+        }
+    }
+    expect_one_ring(set, set);
+}
+
+static void run_with(unsigned upgraded, uint64_t seed) {
+    const unsigned remaining = HOSTS(0, 3), dropped = HOST(RETIRED) | HOST(JOINER);
+    form_and_upgrade(HOSTS(0, RETIRED), upgraded, seed);
+    fleet_stall_fetches(HOST(JOINER));
+    fleet_start(HOST(JOINER), 0);
+    fleet_run(20 * SECOND);
+    cr_assert_eq(fleet_next_ring_on(0), HOSTS(0, JOINER));
+    fleet_crash(HOST(JOINER));
+    fleet_run(MINUTE);
+    expect_one_ring(HOSTS(0, RETIRED), HOSTS(0, RETIRED));
+    fleet_crash(HOST(RETIRED));
+    fleet_run(6 * MINUTE);
+    expect_one_ring(remaining, remaining);
+    fleet_expect_missing(remaining, 0);
+
+    /* Three of the original six are a majority now, and the two that return bring no votes. */
+    fleet_move(HOST(3) | dropped, 1);
+    fleet_run(15 * SECOND);
+    fleet_start(dropped, 3);
+    for (int second = 0; second < 60; second++) {
+        fleet_run(SECOND);
+        cr_assert_eq(fleet_with_majority(), HOSTS(0, 2), "%#x after %d s", fleet_with_majority(),
+                     second);
+    }
+    fleet_stall_fetches(0);
+    fleet_move(HOSTS(0, JOINER), 0);
+    fleet_run(3 * MINUTE);
+    expect_one_ring(HOSTS(0, JOINER), HOSTS(0, JOINER));
+    cr_assert_eq(fleet_with_majority(), HOSTS(0, JOINER));
+    fleet_end();
+}
+
+Test(mixed_stores, a_dead_joiner_a_retirement_and_a_partition) {
+    run_with(HOST(0), 1);
+    run_with(HOST(1) | HOST(3) | HOST(JOINER), 2);
+    run_with(HOSTS(0, 2), 3);
+}

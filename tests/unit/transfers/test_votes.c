@@ -1,0 +1,134 @@
+/* A dead member that holds nothing does not cost the cluster a fault (docs/majority.md). Whole
+ * nodes in simulated time. */
+#include "io/crypto/seal.h"
+#include "membership/wire/message.h"
+#include "tests/unit/transfers/quorum_stores.h"
+
+TestSuite(votes, .timeout = STORES_LIMIT_S, .init = init, .fini = stores_end);
+
+#define RELEASE (40 * SECOND) /* long enough for a retired member to lose its vote */
+
+static bool is_in_next_ring(int observer, int host) {
+    struct henge_reader *reader;
+    const struct henge_view *view;
+    cr_assert_eq(henge_reader_create(hosts[observer].node, "test", &reader), HENGE_OK);
+    henge_reader_begin(reader, &view);
+    const uint32_t slot =
+        henge_ring_slot_of(henge_view_ring(view, HENGE_RING_NEXT), hosts[host].config.name);
+    henge_reader_end(reader);
+    henge_reader_destroy(reader);
+    return slot != HENGE_NO_SLOT;
+}
+
+static void begin_join(int host) {
+    start_empty(host, 0);
+    stores[host][0].is_stuck = true;
+    run(15 * SECOND);
+    cr_assert(is_in_next_ring(0, host));
+}
+
+/* Stops the host, and returns whether h0 can still serve. */
+static bool survives_crash(int host) {
+    stores_stop(host);
+    run(40 * SECOND);
+    return henge_transfers_sees_majority(stores[0][0].transfers);
+}
+
+Test(votes, a_dead_joiner_costs_no_fault) {
+    set_removal_delay(LONG_DELAY);
+    form(3);
+    begin_join(3);
+    stores_stop(3);
+    run(REMOVAL);
+    for (int i = 0; i < 3; i++) {
+        cr_expect_not(is_in_next_ring(i, 3), "h%d", i);
+    }
+    run(RELEASE);
+    cr_expect(survives_crash(1));
+}
+
+Test(votes, a_joiner_stays_while_an_owner_is_dead_too) {
+    set_removal_delay(LONG_DELAY);
+    form(4);
+    begin_join(4);
+    stores_stop(3);
+    stores_stop(4);
+    run(2 * REMOVAL);
+    cr_expect(is_in_next_ring(0, 4));
+    cr_expect(has_cause(0, "members_down", "one more failure would cost the majority"));
+    start_with_disk(3, 0);
+    run(REMOVAL);
+    cr_expect_not(is_in_next_ring(0, 4));
+}
+
+Test(votes, several_joiners_get_the_whole_removal_delay) {
+    set_removal_delay(2 * REMOVAL);
+    form(3);
+    begin_join(3);
+    begin_join(4);
+    stores_stop(3);
+    stores_stop(4);
+    run(REMOVAL);
+    cr_expect(is_in_next_ring(0, 3) && is_in_next_ring(0, 4));
+    run(2 * REMOVAL);
+    cr_expect_not(is_in_next_ring(0, 3) || is_in_next_ring(0, 4));
+    run(2 * RELEASE);
+    cr_expect(survives_crash(1));
+}
+
+Test(votes, a_partitioned_joiner_completes_its_join_when_it_returns) {
+    form(3);
+    begin_join(3);
+    hosts[3].is_cut_off = true;
+    run(REMOVAL + RELEASE);
+    cr_assert_not(is_in_next_ring(0, 3));
+    cr_expect_not(henge_node_has_majority(hosts[3].node));
+    hosts[3].is_cut_off = stores[3][0].is_stuck = false;
+    run(2 * REMOVAL);
+    cr_expect_eq(state_of(3), HENGE_TRANSFERS_COMPLETE);
+    cr_expect(is_in_next_ring(0, 3));
+}
+
+Test(votes, a_retired_member_costs_no_fault) {
+    form(4);
+    stores_stop(3);
+    run(REMOVAL + RELEASE);
+    cr_expect(has_cause(0, "members_down", "h3"));
+    cr_expect_not(has_cause(0, "members_down", "one more failure"));
+    cut_power(3);
+    run(30 * SECOND);
+    cr_expect(survives_crash(2));
+}
+
+Test(votes, a_removed_holder_keeps_its_vote) {
+    stores_options.has_quorum_writes = false;
+    form(4);
+    stores_stop(3);
+    run(REMOVAL + 2 * RELEASE);
+    cr_assert_not(is_in_next_ring(0, 3));
+    cr_expect(has_cause(0, "members_down", "only 3 of 4 servers are up"));
+    cr_expect_not(survives_crash(2));
+    cr_expect_not(henge_node_has_majority(hosts[0].node));
+}
+
+static bool hides_lists_from_h0(struct host_datagram *datagram) {
+    return datagram->to != 0 || datagram->data[SEAL_HEADER_BYTES] != MESSAGE_OWNERS;
+}
+
+/* If the others went on to release both votes, they would be two lists ahead of h0. Two of their
+ * three would then be a majority, and so would h0 with the two that return. */
+Test(votes, no_vote_goes_while_a_server_may_have_another_list) {
+    for (int i = 0; i < MEMBERS; i++) {
+        hosts[i].config.insecure = true;
+        hosts[i].config.has_key = 0;
+    }
+    form(MEMBERS);
+    hosts_tap = hides_lists_from_h0;
+    for (int i = 3; i < MEMBERS; i++) {
+        stores_stop(i);
+        run(REMOVAL + 2 * RELEASE);
+    }
+    stores_stop(0);
+    run(40 * SECOND);
+    cr_expect_not(henge_node_has_majority(hosts[1].node));
+}
