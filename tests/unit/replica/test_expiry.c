@@ -3,6 +3,7 @@
 #include "services/replica/requests/requests.h"
 #include "tests/support/replicas.h"
 #include "tests/support/tier.h"
+#include "tests/unit/condition_lookup.h"
 #include <criterion/criterion.h>
 #include <string.h>
 
@@ -289,6 +290,7 @@ Test(expiry, an_upgrade_can_be_undone_until_a_key_has_an_expiry_time) {
     restart(0, false);
     REPLICAS_AWAIT(replicas.members[0].status == HENGE_CONFLICT);
     cr_assert_not_null(strstr(henge_replica_reason(replicas.members[0].replica), "allows_expiry"));
+    REPLICAS_AWAIT(condition_of(replicas.members[1].node, "members_outdated") != NULL);
     replicas_close(&replicas.members[0]);
     cr_assert_eq(get().value[0], 'b');
 }
