@@ -77,19 +77,19 @@ static bool condition_at(const struct henge_node *node, size_t index,
                                                                  condition_out)) == HENGE_OK;
 }
 
-/* Appends as many conditions as fit, the active ones first. */
+/* Appends the active conditions, and as many of the others as fit. */
 static void conditions_add(struct text *text, const struct henge_node *node) {
     bool is_active[CONDITION_COUNT + HENGE_APPLICATION_CONDITIONS_MAX];
     struct henge_condition_state condition = {.size_bytes = sizeof(condition)};
     size_t count = 0;
-    if (text->is_full) {
-        return;
-    }
     for (; condition_at(node, count, &condition); count++) {
         is_active[count] = henge_condition_is_active(node, condition.name);
         if (is_active[count]) {
             condition_add(text, node, &condition, true);
         }
+    }
+    if (text->is_full) {
+        return;
     }
     for (size_t index = 0; index < count; index++) {
         if (!is_active[index] && condition_at(node, index, &condition)) {
@@ -163,8 +163,13 @@ enum henge_status henge_stats_prometheus(const struct henge_node *node, char *te
         return HENGE_FULL;
     }
     if (group_add(&text, METRICS_OPTIONAL, &stats, node)) {
+        const size_t without_topology = text.used;
         (void)group_add(&text, METRICS_TOPOLOGY, &stats, node);
-        (void)group_add(&text, METRICS_CONDITIONS, &stats, node);
+        /* Alerts depend on the active conditions, so those take precedence. */
+        if (!group_add(&text, METRICS_CONDITIONS, &stats, node)) {
+            text.used = without_topology;
+            (void)group_add(&text, METRICS_CONDITIONS, &stats, node);
+        }
         if (stats.replica_shards != 0) {
             (void)group_add(&text, METRICS_REPLICA, &stats, node);
         }

@@ -57,6 +57,23 @@ Test(metrics, every_row_is_rendered_with_one_header, .timeout = 60) {
     henge_runtime_destroy(runtime);
 }
 
+Test(metrics, the_topology_never_displaces_the_conditions, .timeout = 60) {
+    struct henge_config config = nodes_config("a", 1);
+    struct henge_runtime *runtime = nodes_runtime(&config);
+    struct henge_node *node = nodes_start(runtime, &config, "a", NULL);
+    static char text[36 * 1024];
+    size_t bytes, with_topology = 0;
+    for (size_t size = 16 * 1024; size <= sizeof(text); size += 64) {
+        cr_assert_eq(henge_stats_prometheus(node, text, size, &bytes), HENGE_OK);
+        if (strstr(text, "# HELP henge_topology_epoch") != NULL) {
+            with_topology++;
+            cr_assert_not_null(strstr(text, "# HELP henge_condition "), "in %zu bytes", size);
+        }
+    }
+    cr_assert_gt(with_topology, 0);
+    henge_runtime_destroy(runtime);
+}
+
 static struct henge_stats stats_of(const struct henge_node *node) {
     struct henge_stats stats = {.size_bytes = sizeof(stats)};
     cr_assert_eq(henge_stats_get(node, &stats), HENGE_OK);
