@@ -5,7 +5,7 @@
 #   library   exports the same symbols, and public types have the same layout in memory
 #   limits    old_limits.c, compiled against the released headers, runs with this libhenge.so.
 #             applications.py does the same for the release's examples.
-#   state     the transfers' state file opens after an upgrade and a downgrade
+#   state     the transfers' state file opens after an upgrade, and after a refused one
 #   commands  accept every command and flag of the release
 #   settings  of the servers, and metrics, are all still in the generated reference
 #   config    a file with all settings gives the same values
@@ -26,12 +26,15 @@ fail() {
     echo "FAILED: $1"
     failures=$((failures + 1))
 }
+# These have an upgrade step in the changelog.
+REMOVED='^(henge_condition_at|henge_ring_member_of|henge_jemalloc_create|henge_oldest_section_ms)\b'
+REMOVED+='|^HENGE_(TOPOLOGY_(CHANGED|GAINED|LOST)|MESSAGE_ROOM) '
 # missing WHAT BEFORE NOW: each line of the file BEFORE that the file NOW lacks is a failure.
 missing() {
     local line
     while IFS= read -r line; do
         fail "$1: $line"
-    done < <(comm -23 <(sort -u "$2") <(sort -u "$3"))
+    done < <(comm -23 <(sort -u "$2") <(sort -u "$3") | grep -vE "$REMOVED")
 }
 
 # --- library ---
@@ -96,6 +99,8 @@ limits() {
     LD_LIBRARY_PATH=$old_build "$scratch/limits" "$1" "$2" >"$scratch/metrics.old" ||
         fail "the release does not have the limits $1 and $2"
     "$scratch/limits" "$1" "$2" >"$scratch/metrics.new" || fail "a limit is tighter"
+    # Inactive conditions give way in a smaller buffer.
+    [ "$1" -ge 65536 ] || sed -i '/^henge_condition{/d' "$scratch/metrics.old"
     missing "$1 bytes no longer hold a metric" "$scratch/metrics.old" "$scratch/metrics.new"
 }
 
