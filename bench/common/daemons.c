@@ -103,7 +103,8 @@ void daemons_begin(char directory[128]) {
     }
     is_registered = true;
     directory_note("", directory);
-    snprintf(command, sizeof(command), "%s/henge keygen > %s/key", daemon_bin(), directory);
+    snprintf(command, sizeof(command), "umask 077 && %s/henge keygen > %s/key", daemon_bin(),
+             directory);
     if (daemon_run(command, NULL, 0) != 0) {
         fprintf(stderr,
                 "cannot generate a key with %s/henge; set HENGE_BIN to the directory that "

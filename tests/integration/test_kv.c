@@ -421,19 +421,15 @@ Test(kv, a_process_that_cannot_join_yet_keeps_trying_until_it_is_ended) {
 }
 
 /* Even with one copy, the keys may be on the members that it has yet to find. */
-Test(kv, a_process_acknowledges_nothing_while_its_seed_is_silent) {
+Test(kv, a_process_serves_no_clients_while_its_seed_is_silent) {
     char seed[32];
     char line[64] = "";
     pid_t pid;
-    unsigned port;
     const int silent = open_silent_seed(seed, sizeof(seed));
     FILE *output = start_unjoined(seed, "1", &pid);
-    cr_assert(fgets(line, sizeof(line), output) != NULL);
-    cr_assert_eq(sscanf(line, "pid %*d port %u\n", &port), 1, "it said: %s", line);
-    FILE *link = dial(port);
-    cr_expect(strstr(ask(link, "set key value"), "-NOREPLICAS") != NULL, "%s", text);
-    fclose(link);
+    sleep(1);
     terminate(pid);
+    cr_expect_null(fgets(line, sizeof(line), output), "it has announced its port: %s", line);
     fclose(output);
     close(silent);
 }

@@ -60,7 +60,8 @@ def new_key_file(cluster, dice):
         member.kill()
     for member in cluster.members:
         member.may_refuse = "ring_salt differs"
-        member.start(HENGE_INSECURE="no", HENGE_KEY_FILE=os.path.abspath("key"))
+        member.start(HENGE_INSECURE="no", KV_INSECURE_CLIENTS="yes",
+                     HENGE_KEY_FILE=os.path.abspath("key"))
     time.sleep(dice.uniform(3, 6))
     for member in cluster.members:
         member.kill()

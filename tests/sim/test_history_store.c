@@ -58,7 +58,9 @@ Test(history_store, a_rollout_onto_empty_disks_without_the_gate_loses_writes) {
         cluster_wait_ms(cluster, 200);
     }
     store_review(&store);
-    finish_with(1U << FINDING_QUORUM_LOST | 1U << FINDING_STALE_READ | 1U << FINDING_WRITE_LOST);
+    /* The empty members wait for a store, instead of answering that the keys are missing. */
+    finish_with(1U << FINDING_QUORUM_LOST | 1U << FINDING_TRANSFERS_STUCK |
+                1U << FINDING_WRITE_LOST);
 }
 
 Test(history_store, a_write_on_one_replica_is_a_stale_read) {

@@ -207,14 +207,18 @@ static bool count_sets(struct host_datagram *datagram) {
 /* From an address of no member: "I am `name`, and hold version 0". */
 static void ask_for_keys(const char *name) {
     const struct seal_keyring old = keyring_of(1);
-    struct seal_sender sender = {0};
+    const struct henge_address address = henge_node_address(hosts[0].node);
+    const struct seal_envelope envelope = {.channel = CHANNEL_GOSSIP,
+                                           .receiver = seal_address_tag(&address),
+                                           .generation = host_stats(0).generation,
+                                           .run = 1};
+    static struct seal_sender sender; /* its counter keeps each packet from being a replay */
     struct host_datagram datagram = {.from = HOSTS_MAX - 1};
     uint8_t *message = datagram.data + SEAL_HEADER_BYTES;
     message[0] = TYPE_KEYS;
     store_u64(message + 2, henge_ring_hash(name, strlen(name)));
     message[35] = 9; /* a public key */
-    datagram.bytes = seal_close(&old, &sender, &(struct seal_envelope){.channel = CHANNEL_GOSSIP},
-                                datagram.data, 67);
+    datagram.bytes = seal_close(&old, &sender, &envelope, datagram.data, 67);
     hosts_deliver(&datagram);
     hosts_run(100);
 }

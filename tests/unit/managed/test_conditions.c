@@ -37,7 +37,8 @@ Test(managed_conditions, every_condition_has_a_rule_a_cause_and_a_remedy) {
                        id == CONDITION_TRANSFERS_REFUSED || id == CONDITION_DISK_REFUSED ||
                        id == CONDITION_DATA_NOT_INITIALIZED),
                   "%s: the transfers have no such rule", rule->name);
-        if (rule->holds != NULL) {
+        /* That text names the member that caused it, so test_releases.c raises it. */
+        if (rule->holds != NULL && id != CONDITION_UPGRADE_REFUSED) {
             rule->describe(topology->node, &state);
             expect_texts(rule->name, &state);
         }

@@ -122,7 +122,7 @@ Test(config, a_bad_address_is_explained) {
         {"bind", "127.0.0.1:70000", "the port must be a number from 1 to 65535"},
         {"join", "a:0", "the port must be a number from 1 to 65535"},
         {"join", "a:1 ; old seed", "\"old\": start a comment with '#'"},
-        {"join", "file:/etc/my cluster/seeds", "use a path without blanks"},
+        {"join", "file:/etc/seeds (copy)", "use a path without blanks"},
         {"join", "file:/etc/seeds, a:0", "the port must be a number"},
         {"join", "file:seeds", "the path must be absolute"},
         {"join", "udp://a:1", "not a URL"},
