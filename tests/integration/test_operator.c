@@ -151,8 +151,8 @@ Test(operator, is_warned_if_a_node_has_lost_most_members) {
     daemon_stop(&daemons[2], SIGKILL);
     expect_log(&daemons[0], "member n3 is dead");
     expect_hint(&daemons[0], "lookup key", "2 of 3 members are unreachable from n1");
-    json_decref(daemon_ask(&daemons[0], "evict n2"));
-    json_decref(daemon_ask(&daemons[0], "evict n3"));
+    json_decref(daemon_ask(&daemons[0], "evict --yes n2"));
+    json_decref(daemon_ask(&daemons[0], "evict --yes n3"));
     expect_hint(&daemons[0], "lookup key", NULL);
     end();
 }

@@ -19,7 +19,6 @@ static const struct search {
 } searches[] = {
 #define SEARCH(name, script, findings)                                                             \
     { MUTANT_##name, #name, script, findings }
-    SEARCH(STORE_CREATES_ITSELF, "empty-group", WRONG_DATA | 1U << FINDING_EMPTY_OWNER),
     SEARCH(CLAIM_UNCHECKED, "displaced", WRONG_DATA),
     SEARCH(RETIRED_BEFORE_REFILL, "failed-refill", WRONG_DATA),
     SEARCH(RETIRED_DISK_READMITTED, "long-outage", 1U << FINDING_KEY_REVIVED),

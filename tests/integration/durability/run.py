@@ -117,6 +117,8 @@ def check_kv(members):
 
 
 def run_partition(kind, check, program, majority, minority):
+    if kind is Kv:
+        SETTINGS["RING_REMOVAL_DELAY_MS"] = 5000
     members = create(kind, program, int(majority) + int(minority))
     larger, smaller = members[:int(majority)], members[int(majority):]
     start(members, members[:1])
@@ -124,7 +126,8 @@ def run_partition(kind, check, program, majority, minority):
     write(members[0], range(400), 1)
     partition(member.name for member in smaller)
     wait_for_ring(larger, settled=False)
-    wait_for_ring(smaller, settled=False)
+    if kind is FileStore:  # with kv's storage policy, a minority's ring keeps its size
+        wait_for_ring(smaller, settled=False)
     write(members[0], range(200, 800), 2)
     wait_for_deletes()
     heal()

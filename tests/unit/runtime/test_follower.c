@@ -183,7 +183,8 @@ Test(follower, learns_the_publishers_condition_through_symbolic_links) {
 Test(follower, loads_no_ring_for_a_change_of_liveness_or_of_a_record) {
     struct stat before, after;
     restart_follower(followed.path);
-    for (char name[] = "c"; name[0] < 'h'; name[0]++) {
+    /* The ring has to be larger than a view's table of states. */
+    for (char name[] = "c"; name[0] < 'm'; name[0]++) {
         add_member(name, 1000);
     }
     followed_check(view());
