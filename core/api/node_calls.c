@@ -52,7 +52,9 @@ enum henge_status henge_node_set_weight(struct henge_node *node, unsigned weight
         return HENGE_STOPPED;
     }
     const enum henge_status status = node_control(node, &control);
-    if (status == HENGE_OK && node->config.ring_token_choices != 1) {
+    const uint32_t choices = node->config.ring_token_choices;
+    const bool may_choose = choices > 1 || (choices == 0 && node->config.ring_await_data != 0);
+    if (status == HENGE_OK && may_choose) {
         (void)maintenance_write(node); /* the new tokens; a failure is logged and retried */
     }
     node_exit(node);
