@@ -260,9 +260,9 @@ static void the_disks_of_the_shards_are_measured(void) {
     REQUIRE(nftw(second, remove_entry, 8, FTW_DEPTH | FTW_PHYS) == 0);
 }
 
-/* Runs a replica until it has a topology, and if `awaits_space` until it has measured its disk.
- * Returns the capacity that it reports. */
-static uint64_t capacity_with_options_of(size_t size_bytes, bool awaits_space) {
+/* Runs a replica until it has a topology and has measured its disk. Returns the capacity that it
+ * reports. */
+static uint64_t capacity_with_options_of(size_t size_bytes) {
     struct henge_storage storage;
     struct henge_topology_store store;
     struct henge_topology_options topology = {.size_bytes = sizeof(topology)};
@@ -277,7 +277,7 @@ static uint64_t capacity_with_options_of(size_t size_bytes, bool awaits_space) {
     REQUIRE(henge_open(&config, NULL, 0, &node, reason, sizeof(reason)) == HENGE_OK);
     REQUIRE(henge_topology_configure(&config, &topology, &store, NULL, 0) == HENGE_OK);
     REQUIRE(henge_replica_create(node, &options, &replica, reason, sizeof(reason)) == HENGE_OK);
-    for (int ms = 0; !status.is_ready || (awaits_space && capacity_bytes == 0); ms++) {
+    for (int ms = 0; !status.is_ready || capacity_bytes == 0; ms++) {
         struct timespec now;
         clock_gettime(CLOCK_MONOTONIC, &now);
         const uint64_t now_ns = (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
@@ -292,12 +292,9 @@ static uint64_t capacity_with_options_of(size_t size_bytes, bool awaits_space) {
     return capacity_bytes;
 }
 
-/* Its engine may reuse space inside its files, and cannot say so. */
-static void an_application_from_before_measure_space_has_no_limits(void) {
-    const size_t old_bytes = offsetof(struct henge_replica_options, measure_space);
-    REQUIRE(capacity_with_options_of(old_bytes, false) == 0);
-    REQUIRE(capacity_with_options_of(offsetof(struct henge_replica_options, directories), true) >
-            0);
+static void the_disk_is_measured_with_shorter_options_too(void) {
+    REQUIRE(capacity_with_options_of(offsetof(struct henge_replica_options, measure_space)) > 0);
+    REQUIRE(capacity_with_options_of(offsetof(struct henge_replica_options, directories)) > 0);
 }
 
 static void require_success(pid_t child) {
@@ -408,7 +405,7 @@ int main(int argc, char **argv) {
     a_failed_start_closes_everything();
     a_stop_completes_what_waits_for_the_cluster();
     the_disks_of_the_shards_are_measured();
-    an_application_from_before_measure_space_has_no_limits();
+    the_disk_is_measured_with_shorter_options_too();
     a_signal_stops_it_under_load();
     return nftw(root, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
 }

@@ -91,6 +91,8 @@ def check_server(sample: Sample) -> None:
 
 
 def check_file_store(sample: Sample) -> None:
+    # 0.1.0 saved no state, so its upgrade step is to initialize the store.
+    sample["is_new"] = not any(sample.directory.glob("*/*.store-*"))
     sample.start()
     sample.settle()
     for member in sample.members:
