@@ -7,7 +7,8 @@ henge_room(runtime
         api/ffi.c api/primary.c api/stop_check.c
         api/routing.c api/runtime_tables.c api/socket_address.c api/watchdog.c
         metrics/metric_table.c metrics/prometheus.c metrics/stats.c
-        roles/detector_role.c roles/gossip_control.c roles/gossip_role.c roles/io_receive.c
+        roles/detector_role.c roles/gossip_changes.c roles/gossip_control.c roles/gossip_role.c
+        roles/io_receive.c
         roles/io_role.c roles/io_role_notify.c roles/key_spread.c roles/node_lifecycle.c roles/node_prefetch.c
         roles/messenger_io.c roles/placement_writer.c roles/role_loop.c roles/store_initialize.c roles/store_link.c
         roles/store_departure.c roles/store_record.c roles/store_watch.c roles/topology_link.c

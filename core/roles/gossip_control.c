@@ -4,10 +4,8 @@
  * checked in every loop iteration until they finish. Each function here returns false while its
  * call is still in progress. */
 #include "base/assert.h"
-#include "base/hash.h"
 #include "base/log.h"
 #include "core/node/node_halves.h"
-#include "core/node/own_record.h"
 #include "core/service/node_census.h"
 #include "core/events/node_event.h"
 #include "core/roles/node_lifecycle.h"
@@ -20,11 +18,8 @@
 #include "core/background/maintenance.h"
 #include "core/background/seed_names.h"
 #include "core/roles/store_link.h"
-#include "core/roles/store_record.h"
 #include "core/roles/topology_link.h"
 #include "core/events/subscriptions.h"
-#include "core/record/copy_report.h"
-#include "core/record/space_report.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -243,74 +238,6 @@ void gossip_role_outcomes(struct henge_node *node, uint64_t now_ns) {
     }
 }
 
-static enum henge_status put_pair(const struct control *control, struct record_fields *fields,
-                                  const char **problem_out, uint64_t now_ns) {
-    const enum henge_status status = own_record_set_pair(fields, control->key, control->value);
-    *problem_out = status == HENGE_OK ? record_fields_check(fields) : NULL;
-    if (status != HENGE_OK || *problem_out != NULL) {
-        return status != HENGE_OK ? status : HENGE_INVALID;
-    }
-    return membership_set_payload(control->node->gossip->membership, fields, now_ns);
-}
-
-static enum henge_status set_pair(const struct control *control, uint64_t now_ns) {
-    struct henge_node *node = control->node;
-    struct record_fields fields;
-    const char *problem;
-    membership_own_fields(node->gossip->membership, &fields);
-    enum henge_status status = put_pair(control, &fields, &problem, now_ns);
-    /* Other metadata takes precedence over these reports, and over the markers of stores. */
-    if ((status == HENGE_FULL || problem != NULL) && strcmp(control->key, SPACE_REPORT_KEY) != 0) {
-        membership_own_fields(node->gossip->membership, &fields);
-        (void)own_record_set_pair(&fields, SPACE_REPORT_KEY, NULL);
-        (void)own_record_set_pair(&fields, COPY_REPORT_KEY, NULL);
-        store_record_unlist(node, &fields);
-        status = put_pair(control, &fields, &problem, now_ns);
-    }
-    if (problem != NULL) {
-        log_write(&node->runtime->log, HENGE_LOG_WARN, "%s: %s", node->config.name, problem);
-    } else if (status == HENGE_OK) {
-        membership_claim_labels(node->gossip->membership, own_record_label(control->key));
-    }
-    return status;
-}
-
-static enum henge_status evict_member(const struct control *control, uint64_t now_ns) {
-    const struct henge_node *node = control->node;
-    struct membership *membership = node->gossip->membership;
-    if (strcmp(control->key, node->config.name) == 0) {
-        return HENGE_INVALID;
-    }
-    for (uint32_t slot = 1; slot < membership_slots(membership); slot++) {
-        const struct member *member = membership_member(membership, slot);
-        if (member->record != NULL && strcmp(member->record->name, control->key) == 0) {
-            return membership_evict(membership, slot, now_ns);
-        }
-    }
-    return membership_evict_forgotten(membership, hash64_text(control->key), now_ns);
-}
-
-/* Stores keep waiting for a member that holds data after it has left or is no longer listed. */
-static enum henge_status evict(const struct control *control, uint64_t now_ns) {
-    const bool is_listed =
-        membership_find(control->node->gossip->membership, hash64_text(control->key)) != UINT32_MAX;
-    const enum henge_status status = evict_member(control, now_ns);
-    /* Stores learn of the eviction of a listed member from its change in the table. */
-    const bool is_unannounced = status == HENGE_NOT_FOUND || (status == HENGE_OK && !is_listed);
-    return is_unannounced && store_links_evict(control->node, control->key) ? HENGE_OK : status;
-}
-
-static enum henge_status install_ring(struct control *control, uint64_t now_ns) {
-    const struct henge_node *node = control->node;
-    const uint64_t version = control->ring_version;
-    const enum henge_status status = gossip_node_install_ring(
-        node->gossip, version, control->ring_bytes, control->ring_size, now_ns);
-    const struct installed_ring *ring = membership_installed_ring(node->gossip->membership);
-    control->ring_version = ring != NULL ? ring->id.version : 0;
-    control->is_managed = node->gossip->topology != NULL;
-    return status;
-}
-
 /* While a join with explicit seeds is in progress, they are contacted along with the configured
  * ones. */
 static enum henge_status maintain(const struct control *control) {
@@ -375,88 +302,6 @@ static enum henge_status serve(const struct control *control, uint64_t now_ns) {
         ASSERT(control->kind == CONTROL_SUBSCRIBE);
         return subscriptions_add(node->subscriptions, control->events);
     }
-}
-
-static void reconfigure(const struct control *control, uint64_t now_ns) {
-    struct gossip_node *gossip = control->node->gossip;
-    node_settings_change(gossip, control->config, now_ns);
-    condition_inputs_configure(control->node, control->config);
-    if (control->config->seeds_count == 0) { /* else seed_names_refresh sets them */
-        membership_seeds_forget(gossip->membership);
-    }
-}
-
-static enum henge_status adopt_topology(struct henge_node *node, const struct control *control,
-                                        uint64_t now_ns) {
-    const enum henge_status status =
-        gossip_node_adopt_topology(node->gossip, control->payload, control->payload_bytes, now_ns);
-    if (status == HENGE_OK && control->is_restored) {
-        membership_topology_restored(node->gossip->membership);
-    }
-    return status;
-}
-
-/* The application and its replica report independently, so neither withdraws the other's report. */
-static enum henge_status set_health(const struct control *control, uint64_t now_ns) {
-    struct henge_node *node = control->node;
-    const uint32_t other = control->is_storage ? node->reported_health : node->storage_health;
-    const uint32_t worse = control->number > other ? control->number : other;
-    const enum henge_status status =
-        membership_set_health(node->gossip->membership, (enum henge_health)worse, now_ns);
-    if (status == HENGE_OK) {
-        *(control->is_storage ? &node->storage_health : &node->reported_health) = control->number;
-    }
-    return status;
-}
-
-/* Calls that complete immediately and change this node's record, its settings or the ring, or evict
- * a member. */
-static enum henge_status change(struct gossip_role *role, struct control *control,
-                                uint64_t now_ns) {
-    struct henge_node *node = control->node;
-    struct membership *membership = node->gossip->membership;
-    enum henge_status status;
-    switch (control->kind) {
-    case CONTROL_SET_PAIR:
-        status = set_pair(control, now_ns);
-        break;
-    case CONTROL_SET_WEIGHT:
-        status = gossip_node_set_weight(node->gossip, (uint16_t)control->number, now_ns);
-        break;
-    case CONTROL_SET_RING_STATE:
-        status =
-            membership_set_ring_state(membership, (enum henge_ring_state)control->number, now_ns);
-        break;
-    case CONTROL_SET_HEALTH:
-        status = set_health(control, now_ns);
-        break;
-    case CONTROL_SET_SERVING:
-        status = serving_set(node, control->number != 0, now_ns);
-        break;
-    case CONTROL_REPORT_CHECK:
-        status = serving_report_check(node, control->has_passed, control->number, now_ns);
-        break;
-    case CONTROL_RECONFIGURE:
-        reconfigure(control, now_ns);
-        status = HENGE_OK;
-        break;
-    case CONTROL_ADOPT_TOPOLOGY:
-        status = adopt_topology(node, control, now_ns);
-        break;
-    case CONTROL_INSTALL_RING:
-        status = install_ring(control, now_ns);
-        break;
-    default:
-        ASSERT(control->kind == CONTROL_EVICT);
-        status = evict(control, now_ns);
-    }
-    role_loop_touch(&role->loop, node->id);
-    gossip_node_publish_ordered(node->gossip, now_ns);
-    if (control->kind == CONTROL_EVICT || control->kind == CONTROL_SET_HEALTH ||
-        control->kind == CONTROL_SET_SERVING || control->kind == CONTROL_REPORT_CHECK) {
-        conditions_refresh(node, now_ns); /* the caller reads its own write */
-    }
-    return status;
 }
 
 static bool prepare_restart(struct gossip_role *role, struct control *control, uint64_t now_ns) {
@@ -571,10 +416,8 @@ static bool control_step(struct gossip_role *role, struct control *control, uint
     }
     const bool is_change =
         is_command && control->kind != CONTROL_MAINTAIN && control->kind != CONTROL_JOIN_REPORT;
-    const bool has_withdrawn = membership_unsupported_member(node->gossip->membership) != NULL;
-    control->result = !is_change      ? serve(control, now_ns)
-                      : has_withdrawn ? HENGE_REFUSED
-                                      : change(role, control, now_ns);
+    control->result =
+        is_change ? gossip_role_change(role, control, now_ns) : serve(control, now_ns);
     return true;
 }
 

@@ -28,6 +28,9 @@ struct gossip_role *gossip_role_create(struct henge_runtime *runtime);
 void gossip_role_destroy(struct gossip_role *role);
 struct thread_role gossip_role_thread_role(struct gossip_role *role);
 
+/* gossip_changes.c: executes a call that changes the node, and returns its result. */
+enum henge_status gossip_role_change(struct gossip_role *role, struct control *control,
+                                     uint64_t now_ns);
 /* gossip_control.c: starts new control calls, and continues those in progress. */
 void gossip_role_controls(struct gossip_role *role, uint64_t now_ns);
 /* gossip_control.c: after each step of the node, reports the result of a join or leave to the

@@ -17,7 +17,8 @@
 void store_departure_publish(struct henge_node *node);
 /* Implements STORE_LET_GO. */
 void store_departure_let_go(struct henge_node *node, struct store_call *call);
-/* Call it before each step of the node, which then spreads a change. Returns when it is due next. */
+/* Call it before each step of the node, which then spreads a change. Returns when it is next
+ * due. */
 uint64_t store_departure_step(struct henge_node *node, uint64_t now_ns);
 
 #endif

@@ -8,7 +8,8 @@
 
 #include "henge/node.h"
 
-/* Call it before each step of the node, which then spreads a change. Returns when it is due next. */
+/* Call it before each step of the node, which then spreads a change. Returns when it is next
+ * due. */
 uint64_t store_watch_step(struct henge_node *node, uint64_t now_ns);
 
 #endif
