@@ -3,6 +3,7 @@
 #include "base/min_max.h"
 #include "base/mutant.h"
 #include "membership/owners/owners_internal.h"
+#include "membership/owners/vote_release.h"
 
 /* The table's listener. */
 

@@ -19,7 +19,6 @@
 #include "membership/owners/owner_removals.h"
 #include "membership/owners/replacements.h"
 #include "membership/owners/saved_votes.h"
-#include "membership/owners/vote_release.h"
 
 enum phase {
     PHASE_ALONE,    /* this process has met no other member yet */
@@ -35,6 +34,16 @@ struct repair {
     uint64_t missing_digest; /* as of the last step */
     uint32_t interval_periods;
     bool has_answer;
+};
+
+/* One attempt to release a vote, which asks the live owners in the order of their slots. */
+struct vote_release {
+    uint64_t list;     /* a digest of the list that they are asked about; 0: there is no attempt */
+    uint64_t member;   /* the name hash of the owner whose vote is next */
+    uint64_t asked;    /* that of the owner that was asked last */
+    uint64_t due_ns;   /* of the next question */
+    uint32_t agreed;   /* the owners in all slots below this one have that list */
+    bool is_permitted; /* the member holds no data */
 };
 
 struct owners {

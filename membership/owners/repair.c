@@ -9,6 +9,7 @@
 #include "membership/owners/list_merge.h"
 #include "membership/owners/list_pages.h"
 #include "membership/owners/owners_internal.h"
+#include "membership/owners/vote_release.h"
 #include "membership/owners/versions.h"
 #include "membership/state/dead_owners.h"
 

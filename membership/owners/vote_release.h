@@ -16,16 +16,6 @@
 
 struct owners;
 
-/* One attempt, which asks the live owners in the order of their slots. */
-struct vote_release {
-    uint64_t list;     /* a digest of the list that they are asked about; 0: there is no attempt */
-    uint64_t member;   /* the name hash of the owner whose vote is next */
-    uint64_t asked;    /* that of the owner that was asked last */
-    uint64_t due_ns;   /* of the next question */
-    uint32_t agreed;   /* the owners in all slots below this one have that list */
-    bool is_permitted; /* the member holds no data */
-};
-
 /* Returns the record of the owner whose vote is next, or NULL if none can be released now. */
 const struct record *vote_release_candidate(const struct owners *owners);
 /* Sets whether that owner is known to hold no data. */

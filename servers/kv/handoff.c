@@ -115,10 +115,6 @@ static void begin(struct cluster *cluster, uint64_t rings) {
     handoff->is_waiting = true;
 }
 
-bool handoff_has_read(const struct handoff *handoff, uint32_t slot) {
-    return (handoff->done[slot / 8] >> slot % 8 & 1) != 0;
-}
-
 /* A pass skips members that are down or unchecked when their turn comes. An
  * arrival can make henge give up a removed member's disk, so it must not claim a skipped source. */
 static bool has_read_sources(struct cluster *cluster) {

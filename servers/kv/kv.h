@@ -411,10 +411,13 @@ void tombstones_collect(struct cluster *cluster); /* at the end of a pass of han
 /* --- handoff.c: range transfers and anti-entropy in gossip mode --- */
 void handoff_turn(struct cluster *cluster);     /* call after henge_transfers_poll */
 void handoff_continue(struct cluster *cluster); /* sends the next request, if one is due */
-/* Returns whether the current pass has compared all records with that member. */
-bool handoff_has_read(const struct handoff *handoff, uint32_t slot);
 void handoff_answer(struct cluster *cluster, uint32_t slot, const struct request *request,
                     size_t size, struct buffer *reply);
+
+/* Returns whether the current pass has compared all records with that member. */
+static inline bool handoff_has_read(const struct handoff *handoff, uint32_t slot) {
+    return (handoff->done[slot / 8] >> slot % 8 & 1) != 0;
+}
 
 /* --- quorum.c: quorum reads and writes in gossip mode --- */
 void quorum_open(struct cluster *cluster);

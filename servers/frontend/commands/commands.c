@@ -306,7 +306,7 @@ void command_run(struct session *session, const struct command *command) {
     if (session->read_ahead.pages != 0 && !resp_is_word(command->arguments[0], "scan")) {
         read_ahead_end(session);
     }
-    /* Here, because a SELECT can also be refused without running: before AUTH, or with its block. */
+    /* A SELECT can also be refused without running: before AUTH, or with its block. */
     if (command->count > 1 && resp_is_word(command->arguments[0], "select")) {
         session->wants_other_database |= !resp_is_word(command->arguments[1], "0");
     }
