@@ -69,6 +69,8 @@ int main(void) {
     const struct henge_view *view;
     struct henge_selection selection;
     struct henge_member member;
+    const struct henge_transfers_options in_memory = {.size_bytes = sizeof(in_memory),
+                                                      .is_empty = true};
     struct henge_transfers *keys;
     struct henge_topology *managed;
     char link[] = "link";
@@ -91,7 +93,7 @@ int main(void) {
     member.generation++;
     code += connections(node, member, selection, link, 1);
     henge_reader_destroy(reader);
-    code += henge_transfers_create(node, NULL, &keys) != HENGE_OK;
+    code += henge_transfers_create(node, &in_memory, &keys) != HENGE_OK;
     code += transfers(keys, 1) + transfers(keys, 2000000000) + !is_running;
     henge_transfers_destroy(keys);
     code += henge_topology_create(node, NULL, &managed, NULL, 0) != HENGE_OK || topology(managed, 1);
@@ -104,7 +106,7 @@ cat >"$scratch/expected" <<'END'
 10.0.0.5:7946
 a is ALIVE
 a has disk ssd
-the owner of user:17 is up
+user:17 is in slot 0
 1 connections to storage nodes
 link is closed
 0 connections to storage nodes

@@ -22,10 +22,10 @@ for path in $(grep -ohE '(\./|`)(admin|tools|docs|servers|examples|tests|cmake|b
     compgen -G "$path" >/dev/null || fail "README or docs name $path, which is not there"
 done
 
-# The index lists every page, except those that only forward to another.
+# The index lists every page.
 for page in docs/*.md docs/*/*.md; do
-    [ "$page" = docs/README.md ] || grep -q '^This page has moved to ' "$page" ||
-        grep -qF "](${page#docs/})" docs/README.md || fail "docs/README.md does not list $page"
+    [ "$page" = docs/README.md ] || grep -qF "](${page#docs/})" docs/README.md ||
+        fail "docs/README.md does not list $page"
 done
 
 # The manual names the version that it describes.
