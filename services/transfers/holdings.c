@@ -15,7 +15,7 @@ struct holdings holdings_of(struct memory *memory, struct schedule *schedule) {
 void holdings_deinit(struct holdings *holdings) {
     struct ranges *sets[] = {&holdings->owns[0],  &holdings->owns[1], &holdings->owned,
                              &holdings->complete, &holdings->stalled, &holdings->outdated,
-                             &holdings->stored,   &holdings->deleted};
+                             &holdings->stored,   &holdings->deleted, &holdings->provisional};
     for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++) {
         ranges_clear(sets[i], holdings->memory);
     }
@@ -68,6 +68,10 @@ void holdings_adopt(struct holdings *holdings, struct ranges owns[2], struct ran
     swap(&holdings->owns[HENGE_RING_NEXT], &owns[HENGE_RING_NEXT]);
     swap(&holdings->owned, owned);
     schedule_add(holdings->schedule, CHORE_PUBLISH);
+}
+
+void holdings_adopt_provisional(struct holdings *holdings, struct ranges *provisional) {
+    swap(&holdings->provisional, provisional);
 }
 
 void holdings_outdated_fills_cancelled(struct holdings *holdings) {
@@ -141,6 +145,7 @@ void holdings_verify(const struct holdings *holdings) {
     ASSERT(ranges_include(&holdings->stored, &holdings->owned));
     ASSERT(ranges_include(&holdings->owned, &holdings->complete));
     ASSERT(ranges_include(&holdings->owned, &holdings->stalled));
+    ASSERT(ranges_include(&holdings->owns[HENGE_RING_CURRENT], &holdings->provisional));
     ASSERT(holdings->content != CONTENT_UNKNOWN || holdings->complete.count == 0);
     for (uint32_t i = 0; i < holdings->stalled.count; i++) {
         ASSERT(!ranges_overlap(&holdings->complete, holdings->stalled.all[i]));

@@ -28,8 +28,11 @@ struct holdings {
     struct ranges complete;
     struct ranges stalled;  /* a fill is not enough: offers for these are fetched as handoffs */
     struct ranges outdated; /* their fills must start again, after a ring change */
-    struct ranges stored;   /* everything that the application may store */
-    struct ranges deleted;  /* recently: the application may still be removing them */
+    /* Taken over from a leaving owner while another one is still a current owner. Until that has
+     * gone too, these are complete only under the same next owners (ownership.c). */
+    struct ranges provisional;
+    struct ranges stored;  /* everything that the application may store */
+    struct ranges deleted; /* recently: the application may still be removing them */
     uint64_t deleted_ns;
     enum content content;
 };
@@ -50,6 +53,7 @@ bool holdings_keep_only(struct holdings *holdings, const struct ranges *owned);
 bool holdings_outdate(struct holdings *holdings, const struct ranges *ranges);
 /* Exchanges the sets, so that the caller frees the previous ones. */
 void holdings_adopt(struct holdings *holdings, struct ranges owns[2], struct ranges *owned);
+void holdings_adopt_provisional(struct holdings *holdings, struct ranges *provisional);
 void holdings_outdated_fills_cancelled(struct holdings *holdings);
 
 /* A holder of the range is down or silent. Running out of memory only delays the handoffs. */

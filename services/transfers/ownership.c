@@ -11,12 +11,13 @@
 struct change {
     const struct store_rings *rings;
     struct ranges owns[2], owned;
-    struct ranges moved;     /* have other owners in one of the rings */
-    bool was_draining;       /* so a pending owner may have the only remaining copy */
-    struct ranges drained;   /* a draining member has stopped owning them */
-    struct ranges lost;      /* no longer owned by this member */
-    struct ranges regrouped; /* owned by this member, and have other next owners */
-    struct ranges joined;    /* a joining member has become one of their current owners */
+    struct ranges moved;       /* have other owners in one of the rings */
+    bool was_draining;         /* so a pending owner may have the only remaining copy */
+    struct ranges drained;     /* a draining member has stopped owning them */
+    struct ranges lost;        /* no longer owned by this member */
+    struct ranges regrouped;   /* owned by this member, and have other next owners */
+    struct ranges joined;      /* a joining member has become one of their current owners */
+    struct ranges provisional; /* holdings.h, after the change */
 };
 
 /* Calls peer_table_get, or marks the peers as members of the ring. */
@@ -136,17 +137,72 @@ static bool keep_owned(struct henge_transfers *transfers, const struct ranges *o
 }
 
 /* A write needs a quorum of each ring, so it can miss a pending owner and a leaving one. That is
- * harmless only if the two never share a ring, which another change can bring about. The pending
- * owner then starts again. If it has already joined, it may have seen a ring without the leaving
- * one, so that one does. */
+ * harmless only if the two never become a quorum of both rings, which another change can bring
+ * about. The pending owner then starts again, even if it has meanwhile become a provisional current
+ * one. If it has joined, it may have seen a ring without the leaving one, so that one does. */
 static bool drop_regrouped(struct henge_transfers *transfers, struct change *change) {
     struct memory *memory = &transfers->memory;
-    return ranges_subtract(&change->regrouped, memory,
-                           &transfers->holdings.owns[HENGE_RING_CURRENT]) &&
-           ranges_subtract(&change->joined, memory, &transfers->holdings.owns[HENGE_RING_NEXT]) &&
-           ranges_intersect(&change->joined, memory, &change->owns[HENGE_RING_NEXT]) &&
-           ranges_unite(&change->regrouped, memory, &change->joined) &&
-           holdings_outdate(&transfers->holdings, &change->regrouped);
+    struct holdings *holdings = &transfers->holdings;
+    struct ranges established = {0};
+    const bool has_memory =
+        ranges_unite(&established, memory, &holdings->owns[HENGE_RING_CURRENT]) &&
+        ranges_subtract(&established, memory, &holdings->provisional) &&
+        ranges_subtract(&change->regrouped, memory, &established) &&
+        ranges_subtract(&change->joined, memory, &holdings->owns[HENGE_RING_NEXT]) &&
+        ranges_intersect(&change->joined, memory, &change->owns[HENGE_RING_NEXT]) &&
+        ranges_unite(&change->regrouped, memory, &change->joined) &&
+        holdings_outdate(holdings, &change->regrouped);
+    ranges_clear(&established, memory);
+    return has_memory;
+}
+
+/* Call this after drop_regrouped. This member owned a claimed range before it restarted, so it was
+ * pending only in its own rings. */
+static bool find_taken_over(struct henge_transfers *transfers, const struct change *change,
+                            struct ranges *taken) {
+    struct memory *memory = &transfers->memory;
+    const struct holdings *holdings = &transfers->holdings;
+    return ranges_unite(taken, memory, &holdings->owns[HENGE_RING_NEXT]) &&
+           ranges_subtract(taken, memory, &holdings->owns[HENGE_RING_CURRENT]) &&
+           ranges_subtract(taken, memory, &transfers->disk.claim) &&
+           ranges_unite(taken, memory, &holdings->provisional) &&
+           ranges_intersect(taken, memory, &change->owns[HENGE_RING_CURRENT]) &&
+           ranges_subtract(taken, memory, &change->regrouped);
+}
+
+struct unsteady_search {
+    const struct henge_ring *const *rings;
+    struct ranges *found;
+};
+
+static bool add_if_unsteady(struct henge_transfers *transfers, const void *context,
+                            struct range *piece) {
+    const struct unsteady_search *search = context;
+    return owners_in(transfers, search->rings, piece).count <= transfers->replicas ||
+           ranges_add(search->found, &transfers->memory, *piece);
+}
+
+static bool find_provisional(struct henge_transfers *transfers, struct change *change) {
+    const struct unsteady_search search = {change->rings->ring, &change->provisional};
+    struct ranges taken = {0};
+    const bool has_memory =
+        transfers->disk.id == 0 || (find_taken_over(transfers, change, &taken) &&
+                                    for_each_piece(transfers, &taken, add_if_unsteady, &search));
+    ranges_clear(&taken, &transfers->memory);
+    return has_memory;
+}
+
+/* Witnesses do not follow the next ring, so they would confirm a provisional range regardless. */
+static bool drop_claims(struct henge_transfers *transfers, const struct change *change) {
+    struct memory *memory = &transfers->memory;
+    struct ranges denied = {0};
+    bool has_memory = ranges_unite(&denied, memory, &transfers->holdings.provisional) &&
+                      ranges_intersect(&denied, memory, &change->regrouped);
+    for (uint32_t i = 0; has_memory && i < denied.count; i++) {
+        has_memory = disk_deny_claim(&transfers->disk, denied.all[i]);
+    }
+    ranges_clear(&denied, memory);
+    return has_memory && disk_lose_ranges(&transfers->disk, &change->lost);
 }
 
 static bool prepare(struct henge_transfers *transfers, struct change *change, bool *has_moved_out) {
@@ -173,8 +229,8 @@ static bool prepare(struct henge_transfers *transfers, struct change *change, bo
            (MUTANT(DELETES_WITHOUT_EVIDENCE) ||
             for_each_piece(transfers, &change->lost, owe_all_owners, rings)) &&
            (change->lost.count == 0 || keep_owned(transfers, &change->owned)) &&
-           drop_regrouped(transfers, change) && disk_lose_ranges(&transfers->disk, &change->lost) &&
-           holdings_store(&transfers->holdings, &change->owned);
+           drop_regrouped(transfers, change) && find_provisional(transfers, change) &&
+           drop_claims(transfers, change) && holdings_store(&transfers->holdings, &change->owned);
 }
 
 /* Whatever was concluded under the previous owners must be concluded again. */
@@ -213,6 +269,7 @@ static void commit(struct henge_transfers *transfers, struct change *change, boo
         (void)visit_members(transfers, transfers->rings.of[which], &which); /* they all exist */
     }
     holdings_adopt(&transfers->holdings, change->owns, &change->owned);
+    holdings_adopt_provisional(&transfers->holdings, &change->provisional);
     roster_rings_changed(transfers);
     if (change->lost.count > 0 || (has_moved && transfers->disk.id != 0)) {
         release_outdate_views(&transfers->release);
@@ -241,8 +298,9 @@ static bool change_rings(struct henge_transfers *transfers, const struct store_r
     if (has_memory) {
         commit(transfers, &change, has_moved);
     }
-    struct ranges *sets[] = {&change.owns[0], &change.owns[1], &change.owned,     &change.moved,
-                             &change.lost,    &change.drained, &change.regrouped, &change.joined};
+    struct ranges *sets[] = {&change.owns[0],   &change.owns[1], &change.owned,
+                             &change.moved,     &change.lost,    &change.drained,
+                             &change.regrouped, &change.joined,  &change.provisional};
     for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++) {
         ranges_clear(sets[i], &transfers->memory);
     }

@@ -26,13 +26,14 @@ static const char *tally_path_of(const struct data_file *file, char path_out[TAL
 
 /* --- Saving --- */
 
-/* Witnesses follow only the current ring, so a pending owner can claim nothing. */
+/* Witnesses follow only the current ring, so a pending or provisional owner can claim nothing. */
 static bool find_complete(struct henge_transfers *transfers, struct ranges *complete) {
     struct memory *memory = &transfers->memory;
     return !transfers->disk.is_covered ||
            (ranges_unite(complete, memory, &transfers->holdings.complete) &&
             ranges_intersect(complete, memory, &transfers->holdings.owns[HENGE_RING_CURRENT]) &&
-            ranges_unite(complete, memory, &transfers->disk.claim));
+            ranges_unite(complete, memory, &transfers->disk.claim) &&
+            ranges_subtract(complete, memory, &transfers->holdings.provisional));
 }
 
 /* Without the file or an even tally, the next start assumes the worst, which is safer than trusting

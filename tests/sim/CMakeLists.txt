@@ -85,7 +85,7 @@ henge_sim_test(sim_quorum_histories TIER ci SANITIZED long
     PROGRAM henge_sim ARGUMENTS --history --store --quorum all --seeds ${seeds})
 foreach(name restart-in-outage replaced-long-ago many-replacements evicted-disk two-evicted
         cold-eviction empty-group unanswered superseded lost-in-drain too-many-depart hung-disk
-        dead-joiner retired-voter)
+        cancelled-drain dead-joiner retired-voter)
     henge_sim_test(sim_quorum_${name} TIER ci SANITIZED long
         PROGRAM henge_sim ARGUMENTS --history --store --quorum all --scenario ${name} --seeds 2)
 endforeach()

@@ -142,3 +142,35 @@ Test(departures, a_handoff_is_not_saved_as_a_drain) {
     restart(3, 0);
     expect_handoff();
 }
+
+/* Returns whether the first three hosts stay complete when the fourth cancels its drain. */
+static bool are_complete_after_cancelling(void) {
+    bool are_complete = true;
+    run(5 * SECOND);
+    for (int host = 0; host < 3; host++) {
+        cr_assert_eq(state_of(host), HENGE_TRANSFERS_COMPLETE);
+    }
+    set_stuck(true);
+    cr_assert_eq(henge_node_set_ring_state(hosts[3].node, HENGE_RING_ACTIVE), HENGE_OK);
+    run(5 * SECOND);
+    for (int host = 0; host < 3; host++) {
+        are_complete &= state_of(host) == HENGE_TRANSFERS_COMPLETE;
+    }
+    return are_complete;
+}
+
+/* A write can have missed both the successor of h4 and h3, which now form a quorum. */
+Test(departures, successors_fetch_again_if_an_overlapping_drain_is_cancelled) {
+    form(5);
+    drain(3);
+    drain_and_leave(4);
+    cr_expect_not(are_complete_after_cancelling());
+}
+
+Test(departures, successors_stay_complete_if_a_later_drain_is_cancelled) {
+    form(5);
+    drain_and_leave(4);
+    run(5 * SECOND);
+    drain(3);
+    cr_expect(are_complete_after_cancelling());
+}

@@ -47,6 +47,7 @@ const struct script directed_quorum_scripts[] = {
     {"misplaced-data", STORE_SHAPE(4), outage_misplace_data},
     {"lost-in-drain", STORE_SHAPE(5), outage_lose_disk_in_drain},
     {"too-many-depart", STORE_SHAPE(4), outage_depart_together},
+    {"cancelled-drain", STORE_SHAPE(5), outage_cancel_one_drain},
     {"hung-disk", STORE_SHAPE(5), outage_hang_disk},
     {"undone-join", STORE_SHAPE(5), outage_undo_join},
     {"empty-group", STORE_SHAPE(4), outage_start_empty_group},

@@ -7,7 +7,7 @@
 #include "tools/sim/history/store/procedures.h"
 #include "tools/sim/history/store/repairs.h"
 
-enum { WITHDRAWAL_PERIODS = 15, HANG_MS = 10000 };
+enum { WITHDRAWAL_PERIODS = 15, OVERLAP_PERIODS = 60, HANG_MS = 10000 };
 
 static void depart(struct cluster *cluster, struct server *server) {
     struct henge_node *node = machine_node(&server->machine);
@@ -59,6 +59,18 @@ void outage_depart_together(struct cluster *cluster) {
         come_back(cluster, leavers.all[i]);
         cluster_wait(cluster, WITHDRAWAL_PERIODS);
     }
+}
+
+void outage_cancel_one_drain(struct cluster *cluster) {
+    const struct servers leavers = some_members(cluster, 2, NULL);
+    step_begin_outage(cluster, "one of two drains is cancelled");
+    procedure_begin_drain(cluster, leavers.all[0]);
+    procedure_begin_drain(cluster, leavers.all[1]);
+    cluster_wait(cluster, OVERLAP_PERIODS);
+    procedure_finish_drain(cluster, leavers.all[0]);
+    cluster_wait(cluster, 1);
+    come_back(cluster, leavers.all[1]);
+    cluster_wait(cluster, WITHDRAWAL_PERIODS);
 }
 
 void outage_hang_disk(struct cluster *cluster) {

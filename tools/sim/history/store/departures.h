@@ -8,6 +8,9 @@
 /* At the same moment, more members than the ring can spare drain, get weight 0 or report that they
  * are failing. Enough of them must stay. */
 void outage_depart_together(struct cluster *cluster);
+/* Two members drain together. One leaves, and the other then cancels its drain, so that it shares
+ * keys with the successor of the first. Needs five members. */
+void outage_cancel_one_drain(struct cluster *cluster);
 /* A member's engine hangs, and the operator stops another one if ok-to-stop allows it. No key may
  * lose its quorum. */
 void outage_hang_disk(struct cluster *cluster);
