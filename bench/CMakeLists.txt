@@ -43,6 +43,8 @@ target_compile_definitions(bench_route_loaded PRIVATE ROUTE_LOADED)
 add_library(bench_route_native OBJECT ring/route_inline.c ring/route_maglev.c ring/route_tuned.c)
 target_compile_definitions(bench_route_native PRIVATE ROUTE_NATIVE)
 target_compile_options(bench_route_native PRIVATE -fno-stack-protector -fomit-frame-pointer)
+# clang cannot unroll a loop that a sanitizer has instrumented.
+target_compile_options(bench_route_native PRIVATE $<$<C_COMPILER_ID:Clang>:-Wno-pass-failed>)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|amd64|AMD64")
     target_compile_options(bench_route_native PRIVATE -march=haswell -fcf-protection=none)
 endif()

@@ -121,14 +121,17 @@ fn all_copied(view: &Section, batch: &[Key]) -> u64 {
     sum(view.locate_all_many(batch, REPLICAS).map(|found| ids_of(&found)))
 }
 
+/// Looks up a batch, and returns a checksum of the results.
+type Method<'a> = dyn FnMut(&[Key]) -> u64 + 'a;
+
 /// Returns the nanoseconds per key, and the sum of the results.
-fn time(keys: &[Key], size: usize, look_up: &mut dyn FnMut(&[Key]) -> u64) -> (f64, u64) {
+fn time(keys: &[Key], size: usize, look_up: &mut Method) -> (f64, u64) {
     let start = Instant::now();
     let total = sum(keys.chunks(size).map(look_up));
     (start.elapsed().as_nanos() as f64 / keys.len() as f64, total)
 }
 
-fn compare(name: &str, size: usize, methods: [&mut dyn FnMut(&[Key]) -> u64; 2]) {
+fn compare(name: &str, size: usize, methods: [&mut Method; 2]) {
     let mut times = [Vec::new(), Vec::new()];
     for round in 0..ROUNDS {
         let keys: Vec<Key> =
