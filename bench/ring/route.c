@@ -105,7 +105,7 @@ static size_t keys_per_call(const struct route_tables *tables, const struct rout
 /* Each sample gets new keys, or else the processor would learn their branches. They lie one after
  * another and are cached, as in a request that has just been parsed. */
 static void draw_keys(const struct route_method *method) {
-    static uint64_t words[SAMPLE_KEYS * VARIED_BYTES_MAX / sizeof(uint64_t)];
+    static uint64_t words[(size_t)SAMPLE_KEYS * VARIED_BYTES_MAX / sizeof(uint64_t)];
     static uint64_t seed;
     struct random random = random_of_seed(++seed);
     if ((method->flags & METHOD_DESCRIBED) == 0) {

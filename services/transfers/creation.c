@@ -66,11 +66,10 @@ static void create_if_configured(struct henge_transfers *transfers) {
         transfers->now_ns - transfers->rings.changed_ns < transfers->settle_ns) {
         return;
     }
-    if (MUTANT(STORE_CREATES_ITSELF)) {
-        create(transfers);
-    } else if (!henge_node_has_majority(transfers->node)) {
+    if (!henge_node_has_majority(transfers->node) && !MUTANT(STORE_CREATES_ITSELF)) {
         return; /* for example, none of its seeds has answered */
-    } else if (is_in_memory(transfers)) {
+    }
+    if (is_in_memory(transfers) || MUTANT(STORE_CREATES_ITSELF)) {
         create(transfers); /* dead members have taken their data with them */
     } else if (wanted > 0) {
         (void)initialize(transfers);

@@ -138,7 +138,8 @@ def check_cluster(path, containers, prefix, size):
         first.await_success("henge", "wait", "--settled", "--timeout", "10")
     until(lambda: get(first.host, 7980, "/")[0] != 200 and "no status page")
     for name, command in re.findall(r"(?m)^# .* exec (\S+) (?:-- )?(.*)", path.read_text()):
-        containers[name].await_success(*command.split())
+        if command != "henge init":  # kubernetes_apply has run that
+            containers[name].await_success(*command.split())
     if path.parent == DEPLOY:
         check_store(members)
     for container in containers.values():

@@ -123,6 +123,9 @@ def kubernetes_apply(project, path):
     for pod in pods:
         pod.start()
         pod.running = {name: pod.start_other(name) for name in pod.others}
+    if "-- henge init" in path.read_text():  # a new store's pods are unready until then
+        pods[0].await_success("henge", "wait", "--alive", str(len(pods)), "--timeout", "10")
+        pods[0].await_success("henge", "init")
     for pod in reversed(pods):  # kv-guard comes first, and probes the others
         pod.run_hook("postStart")
         for probe in ("startupProbe", "livenessProbe", "readinessProbe"):

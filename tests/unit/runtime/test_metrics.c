@@ -63,7 +63,7 @@ Test(metrics, the_topology_never_displaces_the_conditions, .timeout = 60) {
     struct henge_node *node = nodes_start(runtime, &config, "a", NULL);
     static char text[36 * 1024];
     size_t bytes, with_topology = 0;
-    for (size_t size = 16 * 1024; size <= sizeof(text); size += 64) {
+    for (size_t size = (size_t)16 * 1024; size <= sizeof(text); size += 64) {
         cr_assert_eq(henge_stats_prometheus(node, text, size, &bytes), HENGE_OK);
         if (strstr(text, "# HELP henge_topology_epoch") != NULL) {
             with_topology++;
