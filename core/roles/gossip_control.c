@@ -348,6 +348,18 @@ static enum henge_status delegate(struct control *control, uint64_t now_ns) {
     }
 }
 
+static bool join_or_leave(struct gossip_role *role, struct control *control, uint64_t now_ns) {
+    struct henge_node *node = control->node;
+    const bool is_over =
+        control->kind == CONTROL_JOIN ? join(role, control, now_ns) : leave(role, control, now_ns);
+    gossip_role_outcomes(node, now_ns); /* the event is queued before the call returns */
+    if (is_over) {
+        conditions_refresh(node, now_ns);
+        role_loop_touch(&role->loop, node->id);
+    }
+    return is_over;
+}
+
 /* Returns true when the call has finished, with its status in control->result. */
 static bool control_step(struct gossip_role *role, struct control *control, uint64_t now_ns) {
     struct henge_node *node = control->node;
@@ -405,14 +417,7 @@ static bool control_step(struct gossip_role *role, struct control *control, uint
         return spread_keys(role, control, now_ns);
     }
     if (control->kind == CONTROL_JOIN || control->kind == CONTROL_LEAVE) {
-        const bool is_over = control->kind == CONTROL_JOIN ? join(role, control, now_ns)
-                                                           : leave(role, control, now_ns);
-        gossip_role_outcomes(node, now_ns); /* the event is queued before the call returns */
-        if (is_over) {
-            conditions_refresh(node, now_ns);
-            role_loop_touch(&role->loop, node->id);
-        }
-        return is_over;
+        return join_or_leave(role, control, now_ns);
     }
     const bool is_change =
         is_command && control->kind != CONTROL_MAINTAIN && control->kind != CONTROL_JOIN_REPORT;
