@@ -36,8 +36,8 @@ replace-with = "debian"
 [source.debian]
 directory = "/usr/share/cargo/registry"
 END_OF_CONFIG
-expect 0 "" cargo test --offline --features replica --no-fail-fast
 expect 0 "" cargo build --offline --features replica --benches
+expect 0 "" cargo test --offline --features replica --no-fail-fast
 for name in changes_reach_another_member callbacks_answer_the_operator the_example_passes_both_checks \
     a_stop_completes_every_task a_blocked_logger_does_not_hold_up_the_node; do
     [[ $said == *"$name ... ok"* ]] || fail "$name has not passed"
