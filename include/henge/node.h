@@ -19,7 +19,11 @@
  * name, exactly one of them keeps it, and the other node stops communicating permanently. The newer
  * one yields, unless a majority has accepted it as the other's replacement. The node that yields
  * receives HENGE_NAME_CONFLICT with its own name and the winner's address, and all of its mutating
- * calls return HENGE_CONFLICT. To recover, destroy it and create a node with a different name. */
+ * calls return HENGE_CONFLICT. To recover, destroy it and create a node with a different name.
+ *
+ * Unsupported releases. On its first start with this release, a node withdraws if it meets a member
+ * from before 0.7.0, even after henge_open has succeeded. It then has the condition
+ * upgrade_refused, and calls that change its record or the ring return HENGE_REFUSED. */
 #ifndef HENGE_NODE_H
 #define HENGE_NODE_H
 
