@@ -58,7 +58,7 @@ char *typed_trim(char *text) {
 bool typed_is_pasted(const char *text) {
     enum { NO_BREAK_SPACE = 0xa0, FIRST_QUOTE = 0x2018, LAST_QUOTE = 0x201f };
     const size_t bytes = strlen(text);
-    uint32_t first, last;
+    uint32_t first = 0, last = 0;
     return (utf8_read(text, SIZE_MAX, &first) > 0 &&
             (first == NO_BREAK_SPACE || (first >= FIRST_QUOTE && first <= LAST_QUOTE))) ||
            (bytes >= 2 && utf8_read(text + bytes - 2, 2, &last) > 0 && last == NO_BREAK_SPACE);
