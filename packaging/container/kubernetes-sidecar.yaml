@@ -116,7 +116,7 @@ spec:
             [redis-server, --dir, /data, --appendonly, "yes", --protected-mode, "yes", --requirepass, $(PASSWORD)]
           env: [{name: PASSWORD, valueFrom: {secretKeyRef: {name: henge-redis, key: password}}}]
           ports: [{name: redis, containerPort: 6379}]
-          lifecycle: # all containers stop together, so outlast henged's pause, and answer until routes skip this pod
+          lifecycle: # all containers stop together, so wait longer than henged's pause, and answer until routes skip this pod
             preStop: {exec: {command: [sleep, "10"]}}
           securityContext:
             runAsUser: 999 # the image's own user; fsGroup lets it write to its volume
