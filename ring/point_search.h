@@ -29,6 +29,9 @@ static inline size_t point_search(const uint64_t *points, size_t low, size_t end
     while (left > 1u << SEARCH_STEPS) {
         search_step(points, target, &low, &left);
     }
+    /* The steps would miss the outer cache lines one after the other. */
+    __builtin_prefetch(&points[low]);
+    __builtin_prefetch(&points[low + left]);
 #pragma GCC unroll 4
     for (int step = 0; step < SEARCH_STEPS; step++) {
         search_step(points, target, &low, &left);
