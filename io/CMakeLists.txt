@@ -13,7 +13,7 @@ henge_room(io
         epoll/epoll_transport.c
         transport/descriptor_set.c transport/event_set.c
         virtual/memory_transport.c
-        transport/proactor.c transport/proactor_endpoint.c
+        transport/proactor.c transport/proactor_accept.c transport/proactor_endpoint.c
         transport/proactor_stream.c
         transport/reason.c
         crypto/aead.c

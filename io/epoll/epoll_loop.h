@@ -18,7 +18,6 @@ enum {
     EVENTS_PER_POLL = 128,
     RECEIVE_BATCH = 64,
     SEND_BATCH = 64,
-    ACCEPT_BATCH = 16,
     RETRY_MS = 100 /* after a receive or accept fails for lack of resources */
 };
 

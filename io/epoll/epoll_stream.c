@@ -3,43 +3,13 @@
  * calls per read and costs one when unrequested input arrives. EPOLLOUT does not, because a socket
  * is almost always writable. */
 #include "io/epoll/epoll_loop.h"
-#include "base/parent_only.h"
 #include "io/transport/socket.h"
 #include <errno.h>
 
-/* Out of descriptors or kernel memory. Retrying would spin, since the listener stays readable. */
-static bool is_shortage(int error) {
-    return error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM;
-}
-
-/* Returns false when there is nothing more to accept. */
-static bool accept_one(struct epoll_loop *loop, uint32_t id) {
-    struct sockaddr_storage name = {0};
-    socklen_t name_bytes = sizeof(name);
-    struct henge_address peer;
-    int descriptor = parent_only_accept(loop->transport.endpoints[id].listener,
-                                        (struct sockaddr *)&name, &name_bytes, SOCK_NONBLOCK);
-    if (descriptor < 0) {
-        if (is_shortage(errno)) {
-            epoll_pause_listener(loop, id, "accept", errno);
-            return false;
-        }
-        /* Other errors concern a connection that is already gone, and the next may succeed. */
-        return errno != EAGAIN;
-    }
-    if (address_of_sockaddr(&name, &peer)) {
-        (void)proactor_accepted(&loop->transport, id, &peer, descriptor);
-    } else {
-        close_descriptor(&descriptor);
-    }
-    return true;
-}
-
 void epoll_listener_event(struct epoll_loop *loop, uint32_t id) {
-    if (proactor_endpoint_state(&loop->transport, id) != ENDPOINT_ATTACHED) {
-        return;
-    }
-    for (int i = 0; i < ACCEPT_BATCH && accept_one(loop, id); i++) {
+    const int error = proactor_accept(&loop->transport, id);
+    if (error != 0) {
+        epoll_pause_listener(loop, id, "accept", error);
     }
 }
 

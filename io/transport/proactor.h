@@ -248,6 +248,9 @@ static inline uint32_t proactor_next_slot(const struct transport *transport, uin
  * -1. If streams_max are open, counts the refusal, closes the descriptor and returns NULL. */
 struct proactor_stream *proactor_accepted(struct transport *transport, uint32_t endpoint,
                                           const struct henge_address *peer, int descriptor);
+/* Accepts a batch of connections from the endpoint's nonblocking listener. Returns 0, or an errno
+ * after which the driver must pause the listener. */
+int proactor_accept(struct transport *transport, uint32_t endpoint);
 /* Creates the socket of a connecting stream. Returns 0 or an errno. */
 int proactor_stream_socket(struct transport *transport, uint32_t slot,
                            struct sockaddr_storage *name_out, socklen_t *name_bytes_out);

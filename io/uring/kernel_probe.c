@@ -41,7 +41,7 @@ static const struct {
     const char *name;
 } needed_opcodes[] = {
     {IORING_OP_SENDMSG, "sendmsg"}, {IORING_OP_RECVMSG, "recvmsg"},
-    {IORING_OP_ACCEPT, "accept"},   {IORING_OP_CONNECT, "connect"},
+    {IORING_OP_POLL_ADD, "poll"},   {IORING_OP_CONNECT, "connect"},
     {IORING_OP_SEND, "send"},       {IORING_OP_RECV, "recv"},
     {IORING_OP_READ, "read"},       {IORING_OP_ASYNC_CANCEL, "cancel"},
 };

@@ -7,9 +7,10 @@
 #include "io/transport/socket.h"
 #include "io/uring/uring_loop.h"
 #include <errno.h>
+#include <poll.h>
 
-/* The sockets must be blocking. The ring does the waiting, and a nonblocking descriptor could make
- * it return EAGAIN. */
+/* The datagram socket must be blocking. The ring does the waiting, and a nonblocking descriptor
+ * could make it return EAGAIN. */
 enum henge_status uring_endpoint_open(struct transport *transport, uint32_t id,
                                       const struct henge_address *bind, uint32_t link,
                                       struct henge_address *bound_out, char *reason_out,
@@ -18,9 +19,8 @@ enum henge_status uring_endpoint_open(struct transport *transport, uint32_t id,
     int *datagram_socket = proactor_datagram_socket(transport, id);
     const enum henge_status status = sockets_open(bind, link, datagram_socket, &endpoint->listener,
                                                   bound_out, reason_out, reason_bytes);
-    if (status == HENGE_OK &&
-        ((datagram_socket != NULL && !socket_set_blocking(*datagram_socket, true)) ||
-         !socket_set_blocking(endpoint->listener, true))) {
+    if (status == HENGE_OK && datagram_socket != NULL &&
+        !socket_set_blocking(*datagram_socket, true)) {
         reason_write(reason_out, reason_bytes, "fcntl: %s", error_text(errno));
         close_descriptor(&endpoint->datagram_socket);
         close_descriptor(&endpoint->listener);
@@ -96,7 +96,7 @@ static void submit(struct uring_loop *loop, uint32_t id, uint32_t bit, struct io
         break;
     case START_ACCEPT:
         operation = URING_ACCEPT;
-        io_uring_prep_multishot_accept(sqe, endpoint->listener, NULL, NULL, SOCK_CLOEXEC);
+        io_uring_prep_poll_add(sqe, endpoint->listener, POLLIN);
         break;
     case CANCEL_DATAGRAMS:
         io_uring_prep_cancel_fd(sqe, endpoint->datagram_socket, IORING_ASYNC_CANCEL_ALL);

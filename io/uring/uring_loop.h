@@ -42,7 +42,7 @@ enum uring_operation {
     URING_CALLERS_WAKE,
     URING_RECEIVE,
     URING_SEND,
-    URING_ACCEPT,
+    URING_ACCEPT, /* waits until the listener is readable */
     URING_CANCEL_ENDPOINT,
     URING_STREAM,
     URING_CANCEL_ALL
@@ -180,7 +180,7 @@ bool uring_endpoint_send(struct transport *transport, uint32_t endpoint);
 void uring_sent(struct uring_loop *loop, struct buffer *buffer, int32_t result);
 
 /* uring_stream.c */
-void uring_accepted(struct uring_loop *loop, uint32_t endpoint, const struct io_uring_cqe *cqe);
+void uring_listener_ready(struct uring_loop *loop, uint32_t endpoint, int32_t result);
 int32_t uring_stream_try(struct transport *transport, uint32_t slot,
                          enum stream_operation operation);
 void uring_stream_completed(struct uring_loop *loop, uint64_t value, int32_t result);

@@ -5,8 +5,7 @@
  * overflow. It reports that this has happened, but does not identify the operations. One that
  * never completed would stop an endpoint from receiving, or leak a buffer, so all operations are
  * canceled. Those that still have no completion will never get one, and are completed here with
- * ECANCELED. This can drop datagrams and close streams, which the protocol tolerates. A connection
- * that had just been accepted is leaked until the process exits. */
+ * ECANCELED. This can drop datagrams and close streams, which the protocol tolerates. */
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/log.h"

@@ -1,6 +1,5 @@
 /* io/uring/uring_stream.c - TCP connections, each with up to one read and one write in flight. */
 #include "base/assert.h"
-#include "base/parent_only.h"
 #include "io/transport/socket.h"
 #include "io/uring/uring_loop.h"
 #include <errno.h>
@@ -67,45 +66,16 @@ void uring_stream_completed(struct uring_loop *loop, uint64_t value, int32_t res
                               (enum stream_operation)(value >> STREAM_OPERATION_SHIFT), result);
 }
 
-/* Out of descriptors or kernel memory, so an immediate retry would fail too. */
-static bool is_shortage(int error) {
-    return error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM ||
-           error == EINVAL || error == EBADF || error == EOPNOTSUPP;
-}
-
-static void rearm_accept(struct uring_loop *loop, uint32_t id, int32_t result) {
+void uring_listener_ready(struct uring_loop *loop, uint32_t id, int32_t result) {
     proactor_endpoint_done(&loop->transport, id);
     if (proactor_endpoint_state(&loop->transport, id) != ENDPOINT_ATTACHED) {
         return;
     }
-    if (result < 0 && is_shortage(-result)) {
-        uring_endpoint_pause(loop, id, START_ACCEPT, -result);
+    const int error =
+        result < 0 && result != -ECANCELED ? -result : proactor_accept(&loop->transport, id);
+    if (error != 0) {
+        uring_endpoint_pause(loop, id, START_ACCEPT, error);
     } else {
         uring_endpoint_mark(loop, id, START_ACCEPT);
-    }
-}
-
-void uring_accepted(struct uring_loop *loop, uint32_t id, const struct io_uring_cqe *cqe) {
-    /* The kernel has already accepted it, so a child that was forked since then keeps a copy. */
-    parent_only_lock();
-    int descriptor = parent_only_take(cqe->res);
-    parent_only_unlock();
-    if ((cqe->flags & IORING_CQE_F_MORE) == 0) {
-        rearm_accept(loop, id, cqe->res);
-    }
-    if (descriptor < 0) {
-        return;
-    }
-    /* Multishot accept has a single buffer for all peer addresses, so use getpeername instead. That
-     * fails if the client has already gone. */
-    struct sockaddr_storage name = {0};
-    socklen_t name_bytes = sizeof(name);
-    struct henge_address peer;
-    if (proactor_endpoint_state(&loop->transport, id) == ENDPOINT_ATTACHED &&
-        getpeername(descriptor, (struct sockaddr *)&name, &name_bytes) == 0 &&
-        address_of_sockaddr(&name, &peer)) {
-        (void)proactor_accepted(&loop->transport, id, &peer, descriptor);
-    } else {
-        close_descriptor(&descriptor);
     }
 }

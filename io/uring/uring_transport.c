@@ -75,7 +75,7 @@ void uring_dispatch(struct uring_loop *loop, const struct io_uring_cqe *cqe) {
         uring_sent(loop, (struct buffer *)(uintptr_t)value, cqe->res);
         break;
     case URING_ACCEPT:
-        uring_accepted(loop, (uint32_t)value, cqe);
+        uring_listener_ready(loop, (uint32_t)value, cqe->res);
         break;
     case URING_CANCEL_ENDPOINT:
         proactor_endpoint_done(&loop->transport, (uint32_t)value);
@@ -401,9 +401,7 @@ static void cancel_all(struct uring_loop *loop) {
         struct io_uring_cqe *cqe = NULL;
         while (io_uring_peek_cqe(&loop->ring, &cqe) == 0) {
             uint64_t value = 0;
-            if (uring_operation_of(loop, cqe, &value) == URING_ACCEPT && cqe->res >= 0) {
-                (void)close(cqe->res);
-            }
+            (void)uring_operation_of(loop, cqe, &value); /* it is no longer in flight */
             io_uring_cqe_seen(&loop->ring, cqe);
         }
     }

@@ -136,7 +136,6 @@ CASE(creation_without_memory_fails_and_leaks_nothing) {
  * there are descriptors again. */
 SOCKET_CASE(accepting_resumes_when_descriptors_are_free_again) {
     enum { DESCRIPTORS = 100 };
-    /* First: a multishot accept keeps the limit that it was begun with. */
     const struct rlimit limit = {.rlim_cur = DESCRIPTORS, .rlim_max = DESCRIPTORS};
     cr_assert(setrlimit(RLIMIT_NOFILE, &limit) == 0);
     struct transport_settings settings = world_settings(kind);
