@@ -152,7 +152,7 @@ static void reply_send(struct henge_messenger *messenger, uint64_t id, json_t *r
     size_t bytes = 0;
     char *line = reply != NULL ? json_line(reply, &bytes) : NULL;
     if (line == NULL || henge_reply(messenger, id, line, bytes) != HENGE_OK) {
-        (void)henge_reply(messenger, id, NULL, 0); /* no JSON: the caller reports that */
+        (void)!henge_reply(messenger, id, NULL, 0); /* no JSON: the caller reports that */
     }
     free(line);
     json_decref(reply);
@@ -180,7 +180,7 @@ void remote_serve(struct remote *remote, struct henge_messenger *messenger,
             ? json_loadb(event->payload, event->payload_bytes, JSON_REJECT_DUPLICATES, NULL)
             : NULL;
     if (!json_is_object(request)) {
-        (void)henge_reject(messenger, event->id);
+        (void)!henge_reject(messenger, event->id);
         json_decref(request);
         return;
     }

@@ -65,8 +65,8 @@ void member_write(struct member *member, uint32_t slot, uint64_t hash) {
 }
 
 static void answer(struct member *member, uint64_t id, bool is_ok) {
-    (void)(is_ok ? henge_reply(member->messenger, id, NULL, 0)
-                 : henge_reject(member->messenger, id));
+    (void)!(is_ok ? henge_reply(member->messenger, id, NULL, 0)
+                  : henge_reject(member->messenger, id));
 }
 
 static void count_vote(struct member *member, uint32_t slot, bool is_ok) {

@@ -197,7 +197,7 @@ static void serve(const struct member *member) {
     require(henge_messenger_poll(member->messenger, clock_monotonic_ns(), &next_ns), "poll");
     while (henge_messenger_next(member->messenger, &event) == HENGE_OK) {
         if (event.type == HENGE_REQUEST_RECEIVED) {
-            (void)henge_reply(member->messenger, event.id, event.payload, event.payload_bytes);
+            (void)!henge_reply(member->messenger, event.id, event.payload, event.payload_bytes);
         } else if (event.type == HENGE_REQUEST_ENDED) {
             const bool is_good = event.status == HENGE_OK && event.payload_bytes == payload_bytes;
             answered += is_good;

@@ -35,7 +35,7 @@ static void answer_all(struct henge_messenger *messenger) {
                 atomic_store(&is_asleep, order == SLEEP);
             }
             if (event.type == HENGE_REQUEST_RECEIVED) {
-                (void)henge_reply(messenger, event.id, answer, sizeof(answer));
+                (void)!henge_reply(messenger, event.id, answer, sizeof(answer));
             }
             if (order == SLEEP) {
                 sleep_until_woken(messenger);

@@ -44,6 +44,7 @@ struct service_counters {
     struct topology_counters topology;
     struct replica_counters replica;
     struct unsaved_files unsaved; /* including those of the node itself */
+    counter replies_refused;      /* the exception: all messengers add to it, atomically */
 };
 
 #endif

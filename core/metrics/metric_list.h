@@ -158,7 +158,9 @@
     X(GAUGE_NO_JSON, is_serving, counter_get(&node->conditions.inputs.is_serving), \
       "0 while this node advertises that it is not serving, and otherwise 1.") \
     X(JSON_GAUGE, is_joined, (uint32_t)counter_get(&gossip->is_joined), \
-      "1 if this node is a member of a cluster.")
+      "1 if this node is a member of a cluster.") \
+    X(COUNTER, replies_refused, counter_get(&node->services.replies_refused), \
+      "Attempts to reply to a request that found the send queue full.")
 
 #define TOPOLOGY_METRICS(X) \
     X(GAUGE, topology_epoch, counter_get(&gossip->topology_epoch), \

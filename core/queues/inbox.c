@@ -67,7 +67,7 @@ bool inboxes_are_open(const struct inboxes *inboxes) {
 
 /* The descriptor stays open until the node is freed, because a runtime thread may be about to write
  * it. */
-struct inbox *inbox_open(struct inboxes *inboxes) {
+enum henge_status inbox_open(struct inboxes *inboxes, struct inbox **inbox_out) {
     for (uint32_t index = 0; index < INBOXES_MAX; index++) {
         struct inbox *inbox = &inboxes->all[index];
         uint32_t free_state = INBOX_FREE;
@@ -88,18 +88,23 @@ struct inbox *inbox_open(struct inboxes *inboxes) {
         /* Release: pairs with inboxes_notify, which uses the descriptor. */
         atomic_store_explicit(&inbox->state, is_open ? INBOX_CLIENT : INBOX_FREE,
                               memory_order_release);
-        return is_open ? inbox : NULL;
+        *inbox_out = is_open ? inbox : NULL;
+        return is_open ? HENGE_OK : HENGE_SYSTEM;
     }
-    return NULL;
+    return HENGE_FULL;
 }
 
-void inbox_serve(struct inbox *inbox, uint16_t service, uint32_t pending_max) {
+void inbox_serve(struct inbox *inbox, uint16_t service, uint32_t pending_max,
+                 const struct henge_reader *reader) {
+    atomic_store_explicit(&inbox->reader, reader, memory_order_relaxed);
+    atomic_store_explicit(&inbox->unpolled_checks, 0, memory_order_relaxed);
     atomic_store_explicit(&inbox->pending_max, pending_max, memory_order_relaxed);
     atomic_store_explicit(&inbox->service, service, memory_order_relaxed);
     atomic_store_explicit(&inbox->state, INBOX_SERVER, memory_order_release);
 }
 
-void inbox_set_open_count(struct inbox *inbox, uint32_t count) {
+void inbox_set_open_count(struct inbox *inbox, uint32_t count, uint32_t incoming_count) {
+    atomic_store_explicit(&inbox->incoming_count, incoming_count, memory_order_relaxed);
     atomic_store_explicit(&inbox->open_count, count, memory_order_relaxed);
 }
 
@@ -208,8 +213,22 @@ bool inboxes_give(struct inboxes *inboxes, struct transport *transport,
     return true;
 }
 
-/* Acquire: pairs with inbox_notify, so that the view that caused the notification is visible. */
-void inbox_clear_notification(struct inbox *inbox) {
+/* Counting calls instead of time keeps a pause of the whole process from being blamed on the owner.
+ * Acquire: pairs with inbox_serve. */
+bool inbox_is_neglected(struct inbox *inbox, uint32_t checks) {
+    return atomic_load_explicit(&inbox->state, memory_order_acquire) == INBOX_SERVER &&
+           (atomic_load_explicit(&inbox->pending_count, memory_order_relaxed) > 0 ||
+            atomic_load_explicit(&inbox->incoming_count, memory_order_relaxed) > 0) &&
+           atomic_fetch_add_explicit(&inbox->unpolled_checks, 1, memory_order_relaxed) + 1 ==
+               checks;
+}
+
+/* Neighboring inboxes share cache lines, so an ordinary poll must not write to its own. */
+void inbox_acknowledge(struct inbox *inbox) {
+    if (atomic_load_explicit(&inbox->unpolled_checks, memory_order_relaxed) != 0) {
+        atomic_store_explicit(&inbox->unpolled_checks, 0, memory_order_relaxed);
+    }
+    /* Acquire: pairs with inbox_notify, so that the view that caused it is visible. */
     if (atomic_load_explicit(&inbox->is_notified, memory_order_relaxed) != 0) {
         (void)atomic_exchange_explicit(&inbox->is_notified, 0, memory_order_acquire);
     }

@@ -14,6 +14,7 @@
 
 #include "base/memory.h"
 #include "henge/address.h"
+#include "henge/reader.h"
 #include "io/transport/transport.h"
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -46,7 +47,11 @@ struct inbox {
     _Atomic(struct inbox_connection *) pending; /* newest first */
     _Atomic uint32_t pending_count;
     _Atomic uint32_t open_count; /* the owner's connections, which also count against pending_max */
-    uint64_t last_given;         /* I/O thread: the sequence number of its last connection */
+    _Atomic uint32_t incoming_count; /* those of them that other messengers have opened */
+    _Atomic(const struct henge_reader *) reader; /* the owner's, which has its name */
+    /* How often inbox_is_neglected has found connections since the owner last polled. */
+    _Atomic uint32_t unpolled_checks;
+    uint64_t last_given; /* I/O thread: the sequence number of its last connection */
     /* Members may have left or failed. Set by the gossip thread, and cleared by the owner. */
     _Atomic uint32_t is_notified;
     /* Identifies the owner among the node's messengers. It is the inbox's index, plus the stride
@@ -79,16 +84,19 @@ void inboxes_destroy(struct inboxes *inboxes, struct transport *transport, struc
 /* Returns whether a messenger is using any of them. */
 bool inboxes_are_open(const struct inboxes *inboxes);
 
-/* Application threads. Returns NULL if all are in use, or if no descriptor is available. */
-struct inbox *inbox_open(struct inboxes *inboxes);
+/* Application threads. Returns HENGE_FULL if all are in use, and HENGE_SYSTEM, with errno set, if
+ * no descriptor is available. */
+enum henge_status inbox_open(struct inboxes *inboxes, struct inbox **inbox_out);
 /* Owner only. Starts receiving the connections for this service. */
-void inbox_serve(struct inbox *inbox, uint16_t service, uint32_t pending_max);
+void inbox_serve(struct inbox *inbox, uint16_t service, uint32_t pending_max,
+                 const struct henge_reader *reader);
 /* The owner calls this whenever it opens or closes a connection. */
-void inbox_set_open_count(struct inbox *inbox, uint32_t count);
+void inbox_set_open_count(struct inbox *inbox, uint32_t count, uint32_t incoming_count);
 /* Closes any pending connections. */
 void inbox_close(struct inbox *inbox, struct transport *transport);
-/* The owner calls this before reading the view, so that later notifications wake it again. */
-void inbox_clear_notification(struct inbox *inbox);
+/* The owner calls this in each poll, before reading the view, so that later notifications wake it
+ * again. */
+void inbox_acknowledge(struct inbox *inbox);
 /* Owner only. Returns the pending connections as a list, oldest first, or NULL. */
 struct inbox_connection *inbox_take_all(struct inbox *inbox);
 /* Frees the first element of such a list and returns the rest. */
@@ -98,11 +106,14 @@ struct inbox_connection *inbox_release(struct inbox *inbox, struct inbox_connect
  * owns. */
 bool inboxes_give(struct inboxes *inboxes, struct transport *transport,
                   const struct inbox_connection *connection);
+/* I/O thread, periodically. Returns true, once, when `checks` consecutive calls have found incoming
+ * connections and the owner has not polled in between. */
+bool inbox_is_neglected(struct inbox *inbox, uint32_t checks);
 /* Gossip thread. Wakes all owners, or one, unless a notification is already pending. */
 void inboxes_notify(struct inboxes *inboxes);
 void inbox_notify(struct inbox *inbox);
 /* Owner only. Returns true if connections are pending, or there has been a notification since
- * inbox_clear_notification. The wake-up is edge-triggered and any poll of the transport consumes
+ * inbox_acknowledge. The wake-up is edge-triggered and any poll of the transport consumes
  * it, so check this after polling. */
 bool inbox_has_work(const struct inbox *inbox);
 

@@ -163,6 +163,8 @@ static void connection_hand_over(struct io_role *role, struct henge_node *node,
         inbox_connection_discard(transport, &connection);
     } else if (inboxes == NULL || !has_capacity || !inboxes_give(inboxes, transport, &connection)) {
         inbox_connection_refuse(transport, &connection);
+    } else {
+        role->endpoints[buffer->endpoint].has_served = true;
     }
 }
 

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "core/roles/io_role_internal.h"
 #include "core/roles/role_loop.h"
+#include "core/runtime/view_holders.h"
 #include "membership/wire/outbox.h"
 #include <string.h>
 
@@ -18,10 +19,12 @@ enum {
     POLL_FULL = 16,
     /* A socket buffer of RECEIVE_QUEUE_BYTES holds far more packets than this before it overflows,
      * and all of those are delivered. A quieter socket therefore need not be checked for drops. */
-    DROPS_CHECK_PACKETS = 32
+    DROPS_CHECK_PACKETS = 32,
+    /* A messenger that has connections asks to be polled at least once a second. */
+    UNPOLLED_CHECKS = 5
 };
 
-#define DROPS_CHECK_NS (1 * NS_PER_S)
+#define ENDPOINT_CHECK_NS (1 * NS_PER_S)
 
 /* Requests from the other roles. */
 
@@ -193,11 +196,31 @@ static bool has_frame_capacity(const struct io_role *role) {
 
 /* Copies the transport's and the kernel's counters. It needs no timer, because nothing is dropped
  * unless something arrives. */
-static void drops_check(struct io_role *role) {
-    if (role->now_ns < role->drops_due_ns) {
+/* A messenger that is not polled cannot report that itself. */
+static void messengers_check(const struct henge_node *node) {
+    /* Relaxed: this thread has acquired the table before, to give it a connection. */
+    struct inboxes *inboxes = atomic_load_explicit(&node->inboxes, memory_order_relaxed);
+    for (uint32_t index = 0; index < INBOXES_MAX; index++) {
+        struct inbox *inbox = &inboxes->all[index];
+        char name[READER_NAME_BYTES];
+        if (inbox_is_neglected(inbox, UNPOLLED_CHECKS)) {
+            log_write(&node->runtime->log, HENGE_LOG_WARN,
+                      "%s: messenger \"%s\" of service %u has incoming connections, but has not "
+                      "been polled for %d s or more, so requests to it time out; poll it, or set "
+                      "is_client if its thread only sends",
+                      node->config.name,
+                      reader_name(atomic_load_explicit(&inbox->reader, memory_order_relaxed), name),
+                      atomic_load_explicit(&inbox->service, memory_order_relaxed),
+                      UNPOLLED_CHECKS - 1);
+        }
+    }
+}
+
+static void endpoints_check(struct io_role *role) {
+    if (role->now_ns < role->check_due_ns) {
         return;
     }
-    role->drops_due_ns = role->now_ns + DROPS_CHECK_NS;
+    role->check_due_ns = role->now_ns + ENDPOINT_CHECK_NS;
     struct transport_counters transport;
     transport_counters_get(role->runtime->transport, &transport);
     counter_set(&role->runtime->receive_stalls, transport.receive_stalls);
@@ -209,6 +232,9 @@ static void drops_check(struct io_role *role) {
             endpoint->unchecked = 0;
             counter_set(&endpoint->node->io.dropped_kernel,
                         endpoint_drops(role->runtime->transport, id));
+        }
+        if (endpoint->has_served) {
+            messengers_check(endpoint->node);
         }
     }
 }
@@ -234,7 +260,7 @@ static void step(void *context, uint64_t now_ns) {
     }
     stream_hub_step(role->hub, now_ns);
     detaches_step(role);
-    drops_check(role);
+    endpoints_check(role);
     if (now_ns >= role->trim_ns) {
         role->trim_ns = now_ns + BUFFERS_TRIM_NS;
         role_queues_trim(queues, BUFFER_HOLDER_IO);

@@ -16,6 +16,7 @@ struct io_detach {
 struct io_endpoint {
     struct henge_node *node; /* NULL: none */
     uint32_t unchecked;      /* datagrams since the kernel's drop counter was last read */
+    bool has_served;         /* a messenger of the node has been given a connection */
 };
 
 struct io_role {
@@ -37,7 +38,7 @@ struct io_role {
     bool has_delivered; /* the last poll delivered something else */
     uint64_t now_ns;
     uint64_t trim_ns;      /* when to trim its queues next */
-    uint64_t drops_due_ns; /* when to read the kernel's drop counters */
+    uint64_t check_due_ns; /* when to check the endpoints next */
     uint8_t wakes;         /* bit 1 << role for each role that needs waking */
     struct refusal_log refusals;
     struct log_pace outside; /* for addresses outside `networks` */

@@ -71,7 +71,7 @@ static void serve(struct worker *worker, const struct henge_message_event *event
     henge_reader_begin(worker->reader, &view);
     if (!rpc_parse(event, &request, sizeof(request), &records) || !accepts(store, view, &request)) {
         henge_reader_end(worker->reader);
-        henge_reject(worker->messenger, event->id);
+        (void)!henge_reject(worker->messenger, event->id);
         return;
     }
     struct reply reply = {.is_complete = is_complete(store, view, request.span)};
@@ -82,8 +82,9 @@ static void serve(struct worker *worker, const struct henge_message_event *event
     execute(&store->disk, &request, records, &reply, &worker->scratch);
     henge_view_unpin(view);
 
-    henge_reply_with_header(worker->messenger, event->id, &reply, sizeof(reply),
-                            worker->scratch.bytes, worker->scratch.size);
+    /* An immediate reply fails only if the connection has closed, which has failed the request. */
+    (void)!henge_reply_with_header(worker->messenger, event->id, &reply, sizeof(reply),
+                                   worker->scratch.bytes, worker->scratch.size);
 }
 
 void replica_run(struct worker *worker) {

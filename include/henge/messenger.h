@@ -1,25 +1,35 @@
 /* henge/messenger.h - one-way messages and requests, addressed to a member or to a key's owner.
  *
+ * This thread reads a key from the first of its three owners that is up. It serves no requests, so
+ * it sets is_client. Otherwise it would be given a share of the incoming connections, and the
+ * requests on those would time out.
+ *
  *     struct henge_messenger *messenger;
  *     struct henge_message_event event;
+ *     struct henge_messenger_options options = {.size_bytes = sizeof(options), .is_client = true};
  *     struct henge_message get = {.size_bytes = sizeof(get),
+ *                                 .target = HENGE_TO_LIVE_OWNER,
  *                                 .hash = henge_ring_hash(key, key_bytes),
+ *                                 .owners = 3,
  *                                 .payload = key,
  *                                 .payload_bytes = key_bytes,
  *                                 .timeout_ms = 100};
- *     if (henge_messenger_create(node, NULL, &messenger) == HENGE_OK &&
+ *     if (henge_messenger_create(node, &options, &messenger) == HENGE_OK &&
  *         henge_request(messenger, &get, NULL) == HENGE_OK) {
  *         while (henge_messenger_next(messenger, &event) == HENGE_EMPTY) {
  *             henge_messenger_wait(messenger, 1000);
  *         }
+ *         ... event.payload is the reply if event.status is HENGE_OK ...
  *     }
  *
- * examples/ping.c is a complete application.
+ * docs/messaging.md has the loop of a thread that serves requests, and examples/ping.c is a
+ * complete application.
  *
  * A messenger belongs to the thread that created it, so create one in each thread that sends or
  * serves requests. It has dedicated connections and performs all of their I/O in calls made by that
  * thread, with no handoff to another thread. Incoming connections are distributed round-robin among
- * the node's messengers, skipping those that have reached connections_max.
+ * the node's messengers of the same service, skipping those that have reached connections_max. To
+ * address a particular thread, give each one its own service, and name that in the message.
  *
  * Guarantees (see docs/messaging.md for details):
  *
@@ -28,8 +38,8 @@
  *                 deadline, unless the reply is among the input that has arrived by then, however
  *                 late the application polls. If it fails with `in_doubt` false, the receiver has
  *                 not executed it and never will. A late reply never completes another request.
- *   Ordering      Messages from one messenger to one member arrive in the order sent, even across
- *                 reconnects, except for those that are redirected to another owner.
+ *   Ordering      Messages from one messenger to one service of one member arrive in the order
+ *                 sent, even across reconnects, unless they are redirected to another owner.
  *   Backpressure  All buffers are bounded. A full queue returns HENGE_FULL immediately, and
  *                 HENGE_MESSAGE_WRITABLE fires when it has drained.
  *   Failures      When a member dies, leaves or restarts, all requests to it fail as soon as this
@@ -86,13 +96,15 @@ struct henge_messenger_options {
      * still accepted. Raise it if senders see HENGE_FULL on a fast network; each slow member may
      * cost this much memory. */
     uint64_t queue_bytes_max;
-    bool is_client; /* accept no incoming connections; other messengers get them */
+    /* Accept no incoming connections; other messengers get them. Set it in every thread that does
+     * not answer requests. */
+    bool is_client;
     /* Capacity of the broadcast receive queue, at most 1024. With 0, none are received. */
     uint64_t broadcasts_max;
-    /* Service number, 0..65535. A messenger communicates only with messengers of the same service,
-     * which gives separate parts of an application, such as queries and repair, their own threads
-     * and queues. A member with no messenger for the service refuses the connection. Broadcasts
-     * reach all services. */
+    /* Service number, 0..65535. A messenger receives only messages for its service, and sends to
+     * the same service unless a message names another. Services give the shards of an application,
+     * or parts such as queries and repair, their own threads and queues. A member with no messenger
+     * for the service refuses the connection. Broadcasts reach all services. */
     uint64_t service;
     /* 32 requests for an idle member are flushed before the next poll only if they total at least
      * this many bytes; default 0. The early flush lets both sides work concurrently, but costs a
@@ -107,7 +119,7 @@ struct henge_messenger_options {
  *
  *   HENGE_INVALID      An option is out of range or unknown to this library.
  *   HENGE_FULL         The node already has 192 messengers, or the runtime has readers_max
- *                      readers.
+ *                      readers. The log says which.
  *   HENGE_UNSUPPORTED  A custom or the `memory` transport is in use without `threads = 0`.
  *   HENGE_SYSTEM       A system call failed; the log names it.
  *
@@ -130,29 +142,41 @@ HENGE_PUBLIC int henge_messenger_fd(const struct henge_messenger *messenger);
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_messenger_poll(struct henge_messenger *messenger, uint64_t now_ns, uint64_t *next_ns_out);
 
+/* Like henge_messenger_poll, but does not look for input, which saves a system call. An event loop
+ * calls it just before it sleeps, to send what it has queued, and calls henge_messenger_poll only
+ * if the descriptor is readable or *next_ns_out has come. [non-blocking] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_messenger_flush(struct henge_messenger *messenger, uint64_t now_ns, uint64_t *next_ns_out);
+
 /* Blocking variant of henge_messenger_poll for threads without an event loop. Performs pending I/O,
  * and sleeps until an event may be available or the timeout expires. [may block, timeout_ms] */
 HENGE_PUBLIC enum henge_status henge_messenger_wait(struct henge_messenger *messenger,
                                                     unsigned timeout_ms);
 
 enum henge_message_target {
-    /* An owner of `hash` in the current ring. A managed topology keeps a member in the ring while
-     * it is down, so this does not fail over there, and returns HENGE_GONE instead. */
+    /* A given owner of `hash` in the current ring, for writes and quorums. It does not fail over:
+     * the storage policy and a managed topology keep a member in the ring while it is down, and
+     * the call then returns HENGE_GONE. */
     HENGE_TO_OWNER = 0,
     HENGE_TO_MEMBER, /* the member in `slot` */
     /* The primary of `hash` (henge_view_primary), or its first owner in gossip mode. A receiver
      * that is not the primary in its own epoch redirects the message. That is not a fence: the
      * receiver must still follow henge/primary.h. */
-    HENGE_TO_PRIMARY
+    HENGE_TO_PRIMARY,
+    /* The owner of `hash` that henge_view_locate chooses: the first one that is up. Use it for
+     * reads that any owner can serve. If the chosen owner fails before it replies, so does the
+     * request. It is not resent to the next one. */
+    HENGE_TO_LIVE_OWNER
 };
 
 struct henge_message {
     size_t size_bytes;
     enum henge_message_target target;
-    uint64_t hash; /* TO_OWNER, TO_PRIMARY: the key's hash, from henge_ring_hash */
+    uint64_t hash; /* all targets but TO_MEMBER: the key's hash, from henge_ring_hash */
     /* TO_OWNER: `owner` is the receiver's index in the key's preference list, where 0 is the
      * first owner. The receiver accepts the message if it is among the first `owners` owners; 0
-     * means `owner` + 1. With three replicas, send to owners 0, 1 and 2 with `owners` = 3. */
+     * means `owner` + 1. With three replicas, send to owners 0, 1 and 2 with `owners` = 3.
+     * TO_LIVE_OWNER: `owner` is 0, and `owners` is the `replicas` argument of henge_view_locate. */
     uint32_t owner;
     uint32_t owners;
     uint32_t slot;       /* TO_MEMBER */
@@ -162,27 +186,35 @@ struct henge_message {
     const void *payload; /* may be reused as soon as the call returns */
     size_t payload_bytes;
     void *context; /* requests only: returned in the completion event */
-    /* TO_OWNER, TO_PRIMARY: if the receiver is the wrong one, fail the request with HENGE_STALE
-     * instead of redirecting it. Use this for quorums, which must count each member only once. */
+    /* If the receiver is the wrong one for `hash`, fail the request with HENGE_STALE instead of
+     * redirecting it. Use this for quorums, which must count each member only once. */
     bool no_redirect;
+    /* With has_service, the message goes to this service of the member, even after a redirect.
+     * Otherwise it goes to the sending messenger's own service, and `service` must be 0. Each
+     * service of a member has a separate connection and queue. */
+    uint64_t service;
+    bool has_service;
 };
 
 /* Sends a one-way message. It can be lost if the connection closes, or if it is redirected and the
  * new owner is unreachable or does not own the key either.
  *
- *   HENGE_FULL       Backpressure: queue_bytes_max has been reached for this member, or for a
- *                    member to which its returned messages were redirected. HENGE_MESSAGE_WRITABLE
- *                    follows. Also returned, with no later event, if connections_max has been
- *                    reached.
+ *   HENGE_FULL       Backpressure: queue_bytes_max has been reached for this member and service,
+ *                    or for one to which its returned messages were redirected.
+ *                    HENGE_MESSAGE_WRITABLE follows. Also returned, with a log message but no later
+ *                    event, if connections_max has been reached.
  *   HENGE_GONE       The member is DEAD or LEFT, or its address is outside the `networks` setting.
+ *                    For TO_LIVE_OWNER, none of the owners is up.
  *   HENGE_NOT_FOUND  No member has this slot and generation, or the hash has no such owner or
  *                    no primary.
  *   HENGE_INVALID    The payload exceeds message_bytes_max, `owners` exceeds
  *                    HENGE_ROUTE_OWNERS_MAX, or `owner` is not below both that limit and a nonzero
- *                    `owners`.
+ *                    `owners`. TO_LIVE_OWNER has no `owners`, or has an `owner`. `service` is set
+ *                    without has_service, exceeds 65535, or is HENGE_SERVICE_DAEMON while the
+ *                    messenger's own is not.
  *
  * Messages are batched, so that many small ones share one system call and one encrypted record. A
- * batch is flushed by the next henge_messenger_poll or henge_messenger_wait, or earlier once more
+ * batch is sent by the next henge_messenger_poll, flush or wait, or earlier once more
  * than 60 KiB are queued for one member, or 32 requests for a member that has no others to answer
  * (see early_flush_bytes). [non-blocking] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_send(struct henge_messenger *messenger,
@@ -207,15 +239,20 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_cancel(struct henge_messen
 /* Replies to a request, at any time after its HENGE_REQUEST_RECEIVED event.
  *
  *   HENGE_NOT_FOUND  The connection has closed, which failed the request.
- *   HENGE_FULL       Backpressure, as for henge_send. Never returned to an application that replies
- *                    to each request before dequeuing the next event.
+ *   HENGE_FULL       Backpressure: the reply was not queued. Keep it, and retry after the next
+ *                    HENGE_MESSAGE_WRITABLE, or the request times out. Never returned to an
+ *                    application that replies to each request before dequeuing the next event.
+ *                    henge_stats counts these calls in replies_refused.
  *   HENGE_INVALID    The payload exceeds message_bytes_max.
  *
  * [non-blocking] */
-HENGE_PUBLIC enum henge_status henge_reply(struct henge_messenger *messenger, uint64_t id,
-                                           const void *payload, size_t payload_bytes);
-/* Rejects a request. The sender sees HENGE_REFUSED with `in_doubt` false. [non-blocking] */
-HENGE_PUBLIC enum henge_status henge_reject(struct henge_messenger *messenger, uint64_t id);
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_reply(struct henge_messenger *messenger,
+                                                            uint64_t id, const void *payload,
+                                                            size_t payload_bytes);
+/* Rejects a request. The sender sees HENGE_REFUSED with `in_doubt` false. The status codes are
+ * those of henge_reply. [non-blocking] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_reject(struct henge_messenger *messenger,
+                                                             uint64_t id);
 
 /* Variants of henge_send, henge_request and henge_reply that prepend `header` to the payload, so
  * that the application need not copy a header and a value into one buffer. The receiver sees a
@@ -229,10 +266,9 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_request_with_header(struct henge_messenger *messenger, const struct henge_message *message,
                           const void *header, size_t header_bytes, uint64_t *id_out);
 /* See henge_send_with_header. [non-blocking] */
-HENGE_PUBLIC enum henge_status henge_reply_with_header(struct henge_messenger *messenger,
-                                                       uint64_t id, const void *header,
-                                                       size_t header_bytes, const void *payload,
-                                                       size_t payload_bytes);
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_reply_with_header(struct henge_messenger *messenger, uint64_t id, const void *header,
+                        size_t header_bytes, const void *payload, size_t payload_bytes);
 
 enum { HENGE_BROADCAST_BYTES_MAX = 512 };
 
@@ -264,7 +300,7 @@ enum henge_message_event_type {
     HENGE_REQUEST_RECEIVED,     /* respond with henge_reply or henge_reject */
     HENGE_REQUEST_ENDED,        /* a request sent by this messenger has completed */
     /* A full queue for `slot` has drained: retry the calls that returned HENGE_FULL. Replies have a
-     * separate queue from messages and requests, and the event does not say which one it is. If a
+     * separate queue, as does each service, and the event does not say which one it is. If a
      * retry finds its queue full, another event follows. */
     HENGE_MESSAGE_WRITABLE,
     /* The following require a nonzero broadcasts_max. */
@@ -277,7 +313,8 @@ struct henge_message_event {
     /* The result of a REQUEST_ENDED:
      *   HENGE_OK       The payload is the reply.
      *   HENGE_TIMEOUT  No reply arrived in time.
-     *   HENGE_REFUSED  The receiver rejected it, accepts no messages, or is at connections_max.
+     *   HENGE_REFUSED  The receiver rejected it, has no messenger that serves the service, or is
+     *                  at connections_max.
      *   HENGE_STALE    None of the members tried owns the key in its own ring.
      *   HENGE_GONE     The member died, left or restarted, or the connection closed.
      *   HENGE_FULL     The redirect was blocked by queue_bytes_max or connections_max. */
@@ -289,7 +326,7 @@ struct henge_message_event {
     uint64_t id;         /* request ID */
     uint64_t hash;       /* RECEIVED */
     void *context;       /* REQUEST_ENDED: as passed with the request */
-    /* 8-byte aligned. Valid until the next poll, wait or henge_messenger_next on this messenger. */
+    /* 8-byte aligned. Valid until this messenger's next poll, flush, wait or `next` call. */
     const void *payload;
     size_t payload_bytes;
     uint64_t missed; /* BROADCASTS_MISSED */

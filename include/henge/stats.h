@@ -160,6 +160,8 @@ struct henge_stats {
     /* The dead holder if they are blocked, and otherwise the owner that has the least of its data,
      * or "". It is for display only, since it can be garbled while it changes. */
     char transfers_waiting_for[HENGE_NAME_BYTES];
+
+    uint64_t replies_refused; /* calls of henge_reply and its variants that returned HENGE_FULL */
 };
 
 /* Fills in as many fields as fit in stats_out->size_bytes, and zeroes any that this library does

@@ -268,14 +268,18 @@ static void report_endpoints(struct transport *transport) {
     }
 }
 
-uint32_t transport_poll(struct transport *transport, uint64_t now_ns, uint64_t timeout_ns) {
-    transport->now_ns = now_ns;
-    transport->delivered = 0;
+void transport_submit(struct transport *transport) {
     try_sends(transport);
     if (transport->tcp != NULL) {
         tcp_flush(transport->tcp);
     }
     proactor_streams_try(transport);
+}
+
+uint32_t transport_poll(struct transport *transport, uint64_t now_ns, uint64_t timeout_ns) {
+    transport->now_ns = now_ns;
+    transport->delivered = 0;
+    transport_submit(transport);
     const bool has_pending = transport->sent.first != NULL ||
                              !list_is_empty(&transport->streams_finished) ||
                              !list_is_empty(&transport->endpoints_ended) ||

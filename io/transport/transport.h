@@ -208,6 +208,9 @@ uint32_t stream_attach(struct transport *transport, uint32_t endpoint,
  * limit). Returns the number of completions. `now_ns` is used for received_ns unless the call
  * sleeps, in which case it rereads the clock. */
 uint32_t transport_poll(struct transport *transport, uint64_t now_ns, uint64_t timeout_ns);
+/* Starts the pending operations, like transport_poll, but neither looks for completions nor
+ * delivers any. Not for io_uring, which submits only when it polls. */
+void transport_submit(struct transport *transport);
 /* The current value for received_ns. I/O thread only. */
 uint64_t transport_now(const struct transport *transport);
 

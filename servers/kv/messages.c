@@ -123,8 +123,8 @@ void messages_take(struct cluster *cluster, const struct henge_message_event *ev
     } else if (event->type != HENGE_REQUEST_RECEIVED) {
         return;
     } else if (event->payload_bytes < sizeof(*request)) {
-        henge_reject(cluster->messenger, event->id);
-    } else if (request->kind > COMPARE) { /* the sender already has a topology */
+        (void)!henge_reject(cluster->messenger, event->id); /* an immediate answer always fits */
+    } else if (request->kind > COMPARE) {                   /* the sender already has a topology */
         send_reply(cluster, event->id, &(struct answer){.status = REJECTED}, sizeof(struct answer));
     } else {
         answer(cluster, event->slot, request, event->payload_bytes, NULL, event->id);

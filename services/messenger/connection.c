@@ -36,9 +36,14 @@ static uint64_t now_of(const struct henge_messenger *messenger) {
     return env_now_ns(messenger->env);
 }
 
+static void counts_publish(const struct henge_messenger *messenger) {
+    inbox_set_open_count(messenger->inbox, messenger->live_count, messenger->incoming_count);
+}
+
 /* Returns NULL if connections_max are open, or if out of memory. */
-static struct connection *make(struct henge_messenger *messenger) {
+static struct connection *make(struct henge_messenger *messenger, bool is_server) {
     if (messenger->live_count >= messenger->settings.connections_max) {
+        limit_log(messenger, LIMIT_CONNECTIONS);
         return NULL;
     }
     struct connection *connection =
@@ -46,6 +51,7 @@ static struct connection *make(struct henge_messenger *messenger) {
     if (connection == NULL) {
         return NULL;
     }
+    connection->is_server = is_server;
     connection->slot = HENGE_NO_SLOT;
     connection->expires_ns = TIME_NEVER;
     list_init(&connection->retrying);
@@ -56,7 +62,8 @@ static struct connection *make(struct henge_messenger *messenger) {
     list_init(&connection->monitor.active);
     list_init(&connection->overdue);
     messenger->live_count++;
-    inbox_set_open_count(messenger->inbox, messenger->live_count);
+    messenger->incoming_count += is_server;
+    counts_publish(messenger);
     list_insert_last(&messenger->live, &connection->live);
     return connection;
 }
@@ -107,6 +114,7 @@ static bool stream_adopt(struct henge_messenger *messenger, struct connection *c
 
 static bool attempt_begin(struct henge_messenger *messenger, struct connection *connection) {
     if (messenger->shares_transport && !messenger_io_has_stream(messenger->node)) {
+        limit_log(messenger, LIMIT_SHARED_STREAMS);
         return false;
     }
     connection->state = CONNECTION_CONNECTING;
@@ -123,7 +131,7 @@ static bool attempt_begin(struct henge_messenger *messenger, struct connection *
 
 struct connection *connection_open(struct henge_messenger *messenger,
                                    const struct henge_member *member, uint16_t service) {
-    struct connection *connection = make(messenger);
+    struct connection *connection = make(messenger, false);
     if (connection == NULL) {
         return NULL;
     }
@@ -295,12 +303,11 @@ static void close_previous(struct henge_messenger *messenger, const struct hello
 /* Returns NULL after closing the connection if it cannot be accepted. */
 static struct connection *take_over(struct henge_messenger *messenger,
                                     const struct inbox_connection *accepted) {
-    struct connection *connection = make(messenger);
+    struct connection *connection = make(messenger, true);
     if (connection == NULL) {
         inbox_connection_refuse(messenger->transport, accepted);
         return NULL;
     }
-    connection->is_server = true;
     connection->service = messenger->settings.service;
     connection->serial = ++messenger->last_serial;
     const uint32_t stream = accepted->descriptor >= 0
@@ -422,7 +429,8 @@ static void forget(struct henge_messenger *messenger, struct connection *connect
     list_remove(&connection->live);
     list_remove(&connection->monitor.active);
     messenger->live_count--;
-    inbox_set_open_count(messenger->inbox, messenger->live_count);
+    messenger->incoming_count -= connection->is_server;
+    counts_publish(messenger);
     list_remove(&connection->retrying);
     list_remove(&connection->sending);
     list_remove(&connection->receiving);

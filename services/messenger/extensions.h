@@ -18,14 +18,12 @@ struct message_parts {
     struct shared_bytes *shared;
 };
 
-/* Like henge_request for HENGE_TO_MEMBER, but to the member's messenger of any service. Each
- * service has a separate connection.
- *
- * A request that is large or `is_ordered` arrives after all earlier ones. Any other may overtake
+/* Like henge_request for HENGE_TO_MEMBER, but small requests need not wait for large ones. A
+ * request that is large or `is_ordered` arrives after all earlier ones. Any other may overtake
  * those two kinds. */
-enum henge_status messenger_request_to_service(struct henge_messenger *messenger, uint16_t service,
-                                               bool is_ordered, const struct henge_message *message,
-                                               const struct message_parts *parts, uint64_t *id_out);
+enum henge_status messenger_request_parts(struct henge_messenger *messenger, bool is_ordered,
+                                          const struct henge_message *message,
+                                          const struct message_parts *parts, uint64_t *id_out);
 
 /* Cancels a request if none of it has been sent. It then never will be, and no event follows.
  * Otherwise returns false, and has no effect. */

@@ -64,7 +64,10 @@ enum {
     MESSAGE_IS_STALE = 2,    /* REJECT: this member does not own the key either */
     /* PLAIN, RETURN: only the key's primary may take it. `owners` is HENGE_ROUTE_OWNERS_MAX, so
      * that a release which ignores this flag accepts it on any owner. */
-    MESSAGE_IS_FOR_PRIMARY = 4
+    MESSAGE_IS_FOR_PRIMARY = 4,
+    /* PLAIN, RETURN: a member that returns it names the first live owner. A release that ignores
+     * this flag names the first owner. */
+    MESSAGE_IS_FOR_LIVE_OWNER = 8
 };
 
 enum { MESSAGE_KIND_OFFSET = 4, MESSENGER_HEADER_BYTES = 16, MESSENGER_HEADER_BYTES_MAX = 24 };

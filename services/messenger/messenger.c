@@ -12,7 +12,10 @@
  * transport must report broken streams itself. */
 #include "base/clock.h"
 #include "base/log.h"
+#include "io/transport/reason.h"
 #include "services/messenger/messenger_internal.h"
+#include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 enum { OPTIONS_FIRST_BYTES = CALLER_STRUCT_FIRST_BYTES(struct henge_messenger_options, is_client) };
@@ -47,6 +50,16 @@ static bool are_valid(const struct messenger_settings *settings) {
            settings->message_bytes_max <= MESSAGE_BYTES_MAX;
 }
 
+/* Logs why the messenger cannot be created, and returns `status`. */
+static enum henge_status refuse(const struct henge_messenger *messenger, enum henge_status status,
+                                const char *reason) {
+    log_write(messenger->env->log, HENGE_LOG_ERROR, "%s: cannot create messenger \"%s\": %s%s",
+              messenger->env->config->name, messenger->name,
+              reason[0] != '\0' ? reason : henge_status_text(status),
+              status == HENGE_SYSTEM ? "; it needs three file descriptors (RLIMIT_NOFILE)" : "");
+    return status;
+}
+
 /* Creates a dedicated transport, polled by the calling thread. It uses epoll because the
  * application may wait on the descriptor (see uring_descriptor). For streams, epoll is as fast as
  * io_uring. */
@@ -61,7 +74,7 @@ static enum henge_status transport_begin(struct henge_messenger *messenger) {
         .has_wake_descriptor = true,
         .wake_descriptor = messenger->inbox->wake_descriptor,
         .log = env->log};
-    char reason[HENGE_REASON_BYTES];
+    char reason[HENGE_REASON_BYTES] = "";
     enum henge_status status = transport_create(&settings, messenger->memory, &messenger->transport,
                                                 reason, sizeof(reason));
     if (status == HENGE_OK) {
@@ -72,9 +85,7 @@ static enum henge_status transport_begin(struct henge_messenger *messenger) {
                                        messenger->io.link, &messenger->endpoint);
     }
     if (status != HENGE_OK) {
-        log_write(env->log, HENGE_LOG_ERROR, "%s: cannot start a messenger: %s %s",
-                  env->config->name, henge_status_text(status), reason);
-        return status;
+        return refuse(messenger, status, reason);
     }
     endpoint_attach(messenger->transport, messenger->endpoint);
     messenger->descriptor = transport_descriptor(messenger->transport);
@@ -93,19 +104,29 @@ static enum henge_status transport_share(struct henge_messenger *messenger) {
     return HENGE_OK;
 }
 
-static enum henge_status parts_create(struct henge_messenger *messenger, const char *name) {
+_Static_assert(INBOXES_MAX == 192, "parts_create and henge/messenger.h state the limit");
+
+static enum henge_status parts_create(struct henge_messenger *messenger) {
     struct henge_node *node = messenger->node;
     struct inboxes *inboxes = messenger_io_inboxes(node);
     if (inboxes == NULL || !requests_init(messenger)) {
         return HENGE_NO_MEMORY;
     }
-    const enum henge_status status = henge_reader_create(node, name, &messenger->reader);
+    enum henge_status status = henge_reader_create(node, messenger->name, &messenger->reader);
+    if (status == HENGE_FULL) {
+        return refuse(messenger, status,
+                      "it needs a reader, and all are in use; raise the setting readers_max");
+    }
     if (status != HENGE_OK) {
         return status;
     }
-    messenger->inbox = inbox_open(inboxes);
-    if (messenger->inbox == NULL) {
-        return HENGE_FULL;
+    status = inbox_open(inboxes, &messenger->inbox);
+    if (status != HENGE_OK) {
+        return refuse(messenger, status,
+                      status == HENGE_FULL
+                          ? "a node can have at most 192; create one per thread, and name the "
+                            "receiver's service in each message"
+                          : error_text(errno));
     }
     return messenger->io.loop != NULL ? transport_share(messenger) : transport_begin(messenger);
 }
@@ -206,8 +227,9 @@ static enum henge_status messenger_create(struct henge_node *node,
     list_init(&messenger->sending);
     list_init(&messenger->receiving);
     list_init(&messenger->writable);
-    enum henge_status status =
-        parts_create(messenger, options->name != NULL ? options->name : "messenger");
+    (void)snprintf(messenger->name, sizeof(messenger->name), "%s",
+                   options->name != NULL ? options->name : "messenger");
+    enum henge_status status = parts_create(messenger);
     if (status == HENGE_OK) {
         status = broadcasts_subscribe(messenger, options->broadcasts_max);
     }
@@ -216,7 +238,8 @@ static enum henge_status messenger_create(struct henge_node *node,
         return status;
     }
     if (!settings.is_client) {
-        inbox_serve(messenger->inbox, settings.service, settings.connections_max);
+        inbox_serve(messenger->inbox, settings.service, settings.connections_max,
+                    messenger->reader);
     }
     *messenger_out = messenger;
     return HENGE_OK;

@@ -18,6 +18,7 @@
  *   blocks.c       the buffers of outgoing records
  *   backpressure.c reports that a full queue has drained
  *   yielding.c     yields the CPU to the threads that answer probes
+ *   limit_log.c    logs the limits that are reached
  *   input.c        receive buffers
  *   message.c      encodes message headers and hellos
  *   broadcasts.c   messages to all members, which travel by gossip
@@ -41,8 +42,10 @@
 #include "base/heap.h"
 #include "base/inlining.h"
 #include "base/list.h"
+#include "base/log_pace.h"
 #include "base/map.h"
 #include "services/messenger/extensions.h"
+#include "services/messenger/limit_log.h"
 #include "services/messenger/message.h"
 #include "services/messenger/sampler_state.h"
 #include "services/messenger/send_queue.h"
@@ -214,7 +217,7 @@ struct henge_messenger {
     struct connection **connections; /* indexed by stream slot; grows */
     uint32_t connections_capacity;
     struct list_link live; /* the connections that are not CLOSING */
-    uint32_t live_count;
+    uint32_t live_count, incoming_count;
     struct map by_member;           /* target_key -> stream that was opened to it */
     struct connection *last_target; /* caches the last by_member lookup, or NULL */
     struct map by_serial;           /* serial of a server -> its stream */
@@ -250,6 +253,9 @@ struct henge_messenger {
 
     /* The payload of the last event, which the next call releases. */
     struct shared_bytes *lent;
+
+    char name[HENGE_NAME_BYTES];
+    struct log_pace limit_paces[LIMITS];
 
     struct messenger_io io;
     struct keys_copy keys;

@@ -24,6 +24,7 @@ static void on_connected(void *context, uint32_t stream, int error) {
     struct henge_messenger *messenger = context;
     struct connection *connection = connection_find(messenger, stream);
     if (connection != NULL && error != 0) {
+        limit_log_connect_error(messenger, error);
         sampler_connection_failed(messenger, connection);
         links_connect_failed(messenger, connection);
         connection_closed(messenger, connection);
@@ -123,7 +124,7 @@ static bool has_pending_work(const struct henge_messenger *messenger) {
 static void process_inbox(struct henge_messenger *messenger) {
     const struct henge_view *view;
     struct inbox_connection *accepted = inbox_take_all(messenger->inbox);
-    inbox_clear_notification(messenger->inbox);
+    inbox_acknowledge(messenger->inbox);
     henge_reader_begin(messenger->reader, &view);
     messenger_check_view(messenger, view);
     for (; accepted != NULL; accepted = inbox_release(messenger->inbox, accepted)) {
@@ -150,13 +151,18 @@ static void flush(struct henge_messenger *messenger) {
     }
 }
 
-static void poll_once(struct henge_messenger *messenger, uint64_t now_ns, uint64_t until_ns) {
+/* Everything that does not need the transport to look for input. */
+static void advance(struct henge_messenger *messenger, uint64_t now_ns) {
     process_inbox(messenger);
     sampler_step(messenger, now_ns);
     requests_expire(messenger, now_ns);
     receive_unattended(messenger);
     connections_retry(messenger, now_ns);
     flush(messenger);
+}
+
+static void poll_once(struct henge_messenger *messenger, uint64_t now_ns, uint64_t until_ns) {
+    advance(messenger, now_ns);
     until_ns = time_earlier(until_ns, deadline(messenger));
     const bool may_sleep = !has_pending_work(messenger) && until_ns > now_ns;
     if (!messenger->shares_transport) {
@@ -177,6 +183,14 @@ static void finish_reconnecting(struct henge_messenger *messenger, uint64_t now_
     }
 }
 
+static uint64_t next_poll_ns(const struct henge_messenger *messenger, uint64_t now_ns) {
+    if (has_pending_work(messenger)) {
+        return now_ns;
+    }
+    return time_later(time_earlier(transport_due(messenger->transport), deadline(messenger)),
+                      now_ns);
+}
+
 enum henge_status henge_messenger_poll(struct henge_messenger *messenger, uint64_t now_ns,
                                        uint64_t *next_ns_out) {
     if (messenger->forks != registry_forks()) {
@@ -188,11 +202,23 @@ enum henge_status henge_messenger_poll(struct henge_messenger *messenger, uint64
         poll_once(messenger, now_ns, now_ns);
     }
     finish_reconnecting(messenger, now_ns);
-    const uint64_t due_ns =
-        has_pending_work(messenger)
-            ? 0
-            : time_earlier(transport_due(messenger->transport), deadline(messenger));
-    *next_ns_out = due_ns > now_ns ? due_ns : now_ns;
+    *next_ns_out = next_poll_ns(messenger, now_ns);
+    return HENGE_OK;
+}
+
+/* Submitting the next reads matters as much as the writes: the descriptor reports input only on
+ * connections that have a read pending. */
+enum henge_status henge_messenger_flush(struct henge_messenger *messenger, uint64_t now_ns,
+                                        uint64_t *next_ns_out) {
+    if (messenger->forks != registry_forks()) {
+        return HENGE_STOPPED;
+    }
+    messenger_unlend(messenger);
+    advance(messenger, now_ns);
+    if (!messenger->shares_transport) {
+        transport_submit(messenger->transport);
+    }
+    *next_ns_out = next_poll_ns(messenger, now_ns);
     return HENGE_OK;
 }
 

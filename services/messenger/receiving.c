@@ -194,6 +194,12 @@ static uint32_t receiver_of(const struct henge_view *view, const struct messenge
     if ((header->flags & MESSAGE_IS_FOR_PRIMARY) != 0) {
         return primary_route(view, header->hash);
     }
+    if ((header->flags & MESSAGE_IS_FOR_LIVE_OWNER) != 0) {
+        struct henge_endpoint owner;
+        return henge_view_locate(view, header->hash, header->owners, &owner) == HENGE_OK
+                   ? owner.slot
+                   : HENGE_NO_SLOT;
+    }
     return henge_ring_owners(henge_view_ring(view, HENGE_RING_CURRENT), header->hash,
                              (size_t)header->owner + 1, &route) == HENGE_OK &&
                    route.owners_count > header->owner

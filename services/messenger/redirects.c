@@ -12,15 +12,14 @@
 #include <string.h>
 
 static enum henge_status connection_to_name(struct henge_messenger *messenger, const char *name,
-                                            struct connection **connection_out) {
+                                            uint16_t service, struct connection **connection_out) {
     const struct henge_view *view;
     struct henge_member member;
     henge_reader_begin(messenger->reader, &view);
     messenger_check_view(messenger, view);
     enum henge_status status = HENGE_STALE;
     if (henge_members_find(view, name, &member) == HENGE_OK) {
-        status = connection_to(messenger, view, member.slot, 0, messenger->settings.service,
-                               connection_out);
+        status = connection_to(messenger, view, member.slot, 0, service, connection_out);
     }
     henge_reader_end(messenger->reader);
     return status;
@@ -40,11 +39,12 @@ static void request_redirect(struct henge_messenger *messenger, struct request *
                              const struct messenger_header *header, const char *name,
                              const void *payload) {
     struct connection *target = NULL;
+    const uint16_t service = request->connection->service;
     /* The lookup may close the connection that returned the request, which must not end it. */
     list_remove(&request->link);
     enum henge_status status = request->deadline_ns == REQUEST_OVERDUE
                                    ? HENGE_TIMEOUT
-                                   : connection_to_name(messenger, name, &target);
+                                   : connection_to_name(messenger, name, service, &target);
     if (status == HENGE_OK) {
         status = connection_is_full(messenger, target, QUEUE_MAIN)
                      ? HENGE_FULL
@@ -67,7 +67,7 @@ SLOW_PATH void message_redirect(struct henge_messenger *messenger, struct connec
     header.flags |= MESSAGE_IS_LAST_TRY;
     if (request != NULL) {
         request_redirect(messenger, request, &header, name, payload);
-    } else if (connection_to_name(messenger, name, &target) == HENGE_OK &&
+    } else if (connection_to_name(messenger, name, source->service, &target) == HENGE_OK &&
                outbox_add(messenger, target, &header, NULL, payload) == HENGE_OK &&
                connection_is_full(messenger, target, QUEUE_MAIN)) {
         throttle(source, target);

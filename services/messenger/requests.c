@@ -91,6 +91,7 @@ struct request *request_begin(struct henge_messenger *messenger, uint64_t deadli
         request = &messenger->requests[messenger->requests_used++];
         list_init(&request->link);
     } else {
+        limit_log(messenger, LIMIT_REQUESTS);
         return NULL;
     }
     uint64_t id = messenger->last_id + 1;

@@ -13,6 +13,13 @@ enum {
     LONG_TIMEOUT_MS = 500      /* the shortest long timeout: see deadline_after */
 };
 
+enum {
+    MESSAGE_FIRST_BYTES = CALLER_STRUCT_FIRST_BYTES(struct henge_message, no_redirect),
+    INVALID_SERVICE = UINT16_MAX + 1
+};
+
+_Static_assert(offsetof(struct henge_message, service) == MESSAGE_FIRST_BYTES,
+               "the padding of a released struct may hold anything");
 _Static_assert(MESSENGER_BULK_BYTES + MESSENGER_HEADER_BYTES == RECORD_TEXT_MAX,
                "a bulk message is one that spans records");
 
@@ -60,47 +67,73 @@ static uint32_t owner_of(const struct henge_view *view, uint64_t hash, uint32_t 
                : HENGE_NO_SLOT;
 }
 
+/* Returns HENGE_GONE if the key has owners, but none that the target accepts. */
+static enum henge_status slot_of_key(const struct henge_view *view,
+                                     const struct henge_message *message, uint32_t *slot_out) {
+    if (message->target == HENGE_TO_LIVE_OWNER) {
+        struct henge_endpoint owner = {.slot = HENGE_NO_SLOT};
+        const enum henge_status status =
+            henge_view_locate(view, message->hash, message->owners, &owner);
+        *slot_out = owner.slot;
+        return status == HENGE_EMPTY ? HENGE_NOT_FOUND : status;
+    }
+    *slot_out = message->target == HENGE_TO_PRIMARY ? primary_route(view, message->hash)
+                                                    : owner_of(view, message->hash, message->owner);
+    return *slot_out != HENGE_NO_SLOT ? HENGE_OK : HENGE_NOT_FOUND;
+}
+
+/* Returns the receiver's service, or INVALID_SERVICE. To other messengers, the daemon's service
+ * number means a trial connection (probes.c). */
+static uint32_t service_of(const struct henge_messenger *messenger,
+                           const struct henge_message *message) {
+    const uint16_t own = messenger->settings.service;
+    if (message->size_bytes < sizeof(*message)) {
+        return own;
+    }
+    if (!message->has_service) {
+        return message->service == 0 ? own : INVALID_SERVICE;
+    }
+    return message->service < LINKS_TRIAL_SERVICE || message->service == own
+               ? (uint32_t)message->service
+               : INVALID_SERVICE;
+}
+
 /* Most messages have the same target as the previous one. Comparing view numbers is safe because a
  * view's number is published before the view. */
 static bool is_for_last_target(const struct henge_messenger *messenger,
-                               const struct henge_message *message, uint16_t service) {
+                               const struct henge_message *message) {
     const struct connection *last = messenger->last_target;
     return last != NULL && message->target == HENGE_TO_MEMBER && message->slot == last->slot &&
-           service == last->service &&
+           service_of(messenger, message) == last->service &&
            (message->generation == 0 || message->generation == last->generation) &&
            counter_get(messenger->env->gossip.view_number) == messenger->view_number;
 }
 
 SLOW_PATH static enum henge_status connection_look_up(struct henge_messenger *messenger,
                                                       const struct henge_message *message,
-                                                      uint16_t service,
                                                       struct connection **connection_out) {
     const struct henge_view *view;
     uint32_t slot = message->slot;
-    uint64_t generation = message->generation;
+    const bool is_routed = message->target != HENGE_TO_MEMBER;
     henge_reader_begin(messenger->reader, &view);
     messenger_check_view(messenger, view);
-    if (message->target != HENGE_TO_MEMBER) {
-        slot = message->target == HENGE_TO_PRIMARY ? primary_route(view, message->hash)
-                                                   : owner_of(view, message->hash, message->owner);
-        generation = 0;
+    enum henge_status status = is_routed ? slot_of_key(view, message, &slot) : HENGE_OK;
+    if (status == HENGE_OK) {
+        status = connection_to(messenger, view, slot, is_routed ? 0 : message->generation,
+                               (uint16_t)service_of(messenger, message), connection_out);
     }
-    const enum henge_status status =
-        slot != HENGE_NO_SLOT
-            ? connection_to(messenger, view, slot, generation, service, connection_out)
-            : HENGE_NOT_FOUND;
     henge_reader_end(messenger->reader);
     return status;
 }
 
 static enum henge_status connection_for(struct henge_messenger *messenger,
-                                        const struct henge_message *message, uint16_t service,
+                                        const struct henge_message *message,
                                         struct connection **connection_out) {
     if (messenger->forks != registry_forks()) {
         return HENGE_STOPPED;
     }
-    if (!is_for_last_target(messenger, message, service)) {
-        return connection_look_up(messenger, message, service, connection_out);
+    if (!is_for_last_target(messenger, message)) {
+        return connection_look_up(messenger, message, connection_out);
     }
     *connection_out = messenger->last_target;
     return HENGE_OK;
@@ -108,18 +141,35 @@ static enum henge_status connection_for(struct henge_messenger *messenger,
 
 static bool has_valid_sizes(const struct henge_messenger *messenger,
                             const struct henge_message *message) {
-    return message->size_bytes >= sizeof(*message) &&
+    return message->size_bytes >= MESSAGE_FIRST_BYTES &&
            message->size_bytes < CALLER_STRUCT_BYTES_MAX &&
            message->payload_bytes <= messenger->settings.message_bytes_max;
 }
 
+static uint32_t live_owners_of(const struct henge_message *message) {
+    return message->owners & ~(uint32_t)HENGE_LOCATE_NEARBY;
+}
+
+static bool has_valid_target(const struct henge_message *message) {
+    switch (message->target) {
+    case HENGE_TO_MEMBER:
+    case HENGE_TO_PRIMARY:
+        return true;
+    case HENGE_TO_OWNER:
+        return message->owner < HENGE_ROUTE_OWNERS_MAX &&
+               message->owners <= HENGE_ROUTE_OWNERS_MAX &&
+               (message->owners == 0 || message->owner < message->owners);
+    case HENGE_TO_LIVE_OWNER:
+        return message->owner == 0 && live_owners_of(message) > 0 &&
+               live_owners_of(message) <= HENGE_ROUTE_OWNERS_MAX;
+    }
+    return false;
+}
+
 static bool is_valid(const struct henge_messenger *messenger, const struct henge_message *message) {
     return has_valid_sizes(messenger, message) &&
-           (message->payload != NULL || message->payload_bytes == 0) &&
-           (message->target == HENGE_TO_MEMBER || message->target == HENGE_TO_PRIMARY ||
-            (message->target == HENGE_TO_OWNER && message->owner < HENGE_ROUTE_OWNERS_MAX &&
-             message->owners <= HENGE_ROUTE_OWNERS_MAX &&
-             (message->owners == 0 || message->owner < message->owners)));
+           (message->payload != NULL || message->payload_bytes == 0) && has_valid_target(message) &&
+           service_of(messenger, message) != INVALID_SERVICE;
 }
 
 /* payload_bytes must be within the limit. */
@@ -133,15 +183,19 @@ static bool is_valid_header(const struct henge_messenger *messenger, const void 
 static struct messenger_header header_of(const struct henge_message *message, size_t header_bytes) {
     struct messenger_header wire_header = {.kind = MESSAGE_PLAIN,
                                            .payload_bytes = header_bytes + message->payload_bytes};
+    if (message->target == HENGE_TO_MEMBER) {
+        return wire_header;
+    }
+    wire_header.flags = message->no_redirect ? MESSAGE_IS_LAST_TRY : 0;
+    wire_header.hash = message->hash;
     if (message->target == HENGE_TO_OWNER) {
-        wire_header.flags = message->no_redirect ? MESSAGE_IS_LAST_TRY : 0;
-        wire_header.hash = message->hash;
         wire_header.owner = (uint8_t)message->owner;
         wire_header.owners = (uint8_t)(message->owners > 0 ? message->owners : message->owner + 1);
-    } else if (message->target == HENGE_TO_PRIMARY) {
-        wire_header.flags =
-            MESSAGE_IS_FOR_PRIMARY | (message->no_redirect ? MESSAGE_IS_LAST_TRY : 0);
-        wire_header.hash = message->hash;
+    } else if (message->target == HENGE_TO_LIVE_OWNER) {
+        wire_header.flags |= MESSAGE_IS_FOR_LIVE_OWNER;
+        wire_header.owners = (uint8_t)live_owners_of(message);
+    } else {
+        wire_header.flags |= MESSAGE_IS_FOR_PRIMARY;
         wire_header.owners = HENGE_ROUTE_OWNERS_MAX;
     }
     return wire_header;
@@ -171,8 +225,7 @@ HOT_PATH SLOW_PATH enum henge_status henge_send_with_header(struct henge_messeng
         !is_valid_header(messenger, header, header_bytes, message->payload_bytes)) {
         return HENGE_INVALID;
     }
-    const enum henge_status status =
-        connection_for(messenger, message, messenger->settings.service, &connection);
+    const enum henge_status status = connection_for(messenger, message, &connection);
     if (status != HENGE_OK) {
         return status;
     }
@@ -195,7 +248,7 @@ HOT_PATH SLOW_PATH enum henge_status henge_send_with_header(struct henge_messeng
 HOT_PATH enum henge_status henge_send(struct henge_messenger *messenger,
                                       const struct henge_message *message) {
     if (messenger->forks == registry_forks() && has_valid_sizes(messenger, message) &&
-        is_for_last_target(messenger, message, messenger->settings.service) &&
+        is_for_last_target(messenger, message) &&
         !connection_is_full(messenger, messenger->last_target, QUEUE_MAIN)) {
         const struct messenger_header wire_header = {.kind = MESSAGE_PLAIN,
                                                      .payload_bytes = message->payload_bytes};
@@ -232,8 +285,8 @@ static void flush_early(struct henge_messenger *messenger, struct connection *co
     }
 }
 
-static enum henge_status request_send(struct henge_messenger *messenger, uint16_t service,
-                                      enum order order, const struct henge_message *message,
+static enum henge_status request_send(struct henge_messenger *messenger, enum order order,
+                                      const struct henge_message *message,
                                       const struct message_parts parts, uint64_t *id_out) {
     struct connection *connection = NULL;
     if (!is_valid(messenger, message) ||
@@ -243,7 +296,7 @@ static enum henge_status request_send(struct henge_messenger *messenger, uint16_
     if (messenger->last_id >= messenger->wrap_check_id && messenger->forks == registry_forks()) {
         requests_check_wrap(messenger);
     }
-    enum henge_status status = connection_for(messenger, message, service, &connection);
+    enum henge_status status = connection_for(messenger, message, &connection);
     if (status != HENGE_OK) {
         return status;
     }
@@ -277,25 +330,24 @@ static enum henge_status request_send(struct henge_messenger *messenger, uint16_
 
 HOT_PATH enum henge_status henge_request(struct henge_messenger *messenger,
                                          const struct henge_message *message, uint64_t *id_out) {
-    return request_send(messenger, messenger->settings.service, ORDER_PUBLIC, message,
-                        (struct message_parts){0}, id_out);
+    return request_send(messenger, ORDER_PUBLIC, message, (struct message_parts){0}, id_out);
 }
 
 HOT_PATH enum henge_status henge_request_with_header(struct henge_messenger *messenger,
                                                      const struct henge_message *message,
                                                      const void *header, size_t header_bytes,
                                                      uint64_t *id_out) {
-    return request_send(messenger, messenger->settings.service, ORDER_PUBLIC, message,
+    return request_send(messenger, ORDER_PUBLIC, message,
                         (struct message_parts){header, header_bytes, NULL}, id_out);
 }
 
-HOT_PATH enum henge_status messenger_request_to_service(struct henge_messenger *messenger,
-                                                        uint16_t service, bool is_ordered,
-                                                        const struct henge_message *message,
-                                                        const struct message_parts *parts,
-                                                        uint64_t *id_out) {
-    return request_send(messenger, service, is_ordered ? ORDER_AFTER_ALL : ORDER_BY_SIZE, message,
-                        *parts, id_out);
+HOT_PATH enum henge_status messenger_request_parts(struct henge_messenger *messenger,
+                                                   bool is_ordered,
+                                                   const struct henge_message *message,
+                                                   const struct message_parts *parts,
+                                                   uint64_t *id_out) {
+    return request_send(messenger, is_ordered ? ORDER_AFTER_ALL : ORDER_BY_SIZE, message, *parts,
+                        id_out);
 }
 
 void messenger_wake(struct henge_messenger *messenger) {
@@ -353,9 +405,12 @@ static enum henge_status answer(struct henge_messenger *messenger, uint64_t id,
             return HENGE_NOT_FOUND;
         }
     }
-    return connection_is_full(messenger, connection, kind)
-               ? HENGE_FULL
-               : put(messenger, connection, kind, wire_header, payload);
+    if (connection_is_full(messenger, connection, kind)) {
+        atomic_fetch_add_explicit(&messenger->env->counters->replies_refused, 1,
+                                  memory_order_relaxed);
+        return HENGE_FULL;
+    }
+    return put(messenger, connection, kind, wire_header, payload);
 }
 
 static enum henge_status reply(struct henge_messenger *messenger, uint64_t id, enum queue_kind kind,

@@ -62,20 +62,20 @@ static void serve(const struct henge_message_event *event) {
     if (command == COUNT) {
         check(bytes[1] == (uint8_t)counted++, "messages arrive in order");
     } else if (command == REPORT) {
-        (void)henge_reply(messenger, event->id, &counted, sizeof(counted));
+        (void)!henge_reply(messenger, event->id, &counted, sizeof(counted));
     } else if (command == REJECT) {
-        (void)henge_reject(messenger, event->id);
+        (void)!henge_reject(messenger, event->id);
     } else if (command == HOLD) {
         held_id = event->id;
     } else if (command == RELEASE) {
         const uint8_t is_same_connection = henge_reply(messenger, held_id, NULL, 0) == HENGE_OK;
-        (void)henge_reply(messenger, event->id, &is_same_connection, 1);
+        (void)!henge_reply(messenger, event->id, &is_same_connection, 1);
     } else if (command == GIVE_UP_KEYS) {
         await_owners(2);
         check(henge_node_set_weight(node, 0) == HENGE_OK, "weight change");
         await_owners(1);
     } else {
-        (void)henge_reply(messenger, event->id, bytes, event->payload_bytes);
+        (void)!henge_reply(messenger, event->id, bytes, event->payload_bytes);
     }
 }
 

@@ -28,7 +28,7 @@ static void turn(bool answers) {
             open_requests -= event.type == HENGE_REQUEST_ENDED;
             received += event.type == HENGE_REQUEST_RECEIVED;
             if (event.type == HENGE_REQUEST_RECEIVED && answers) {
-                (void)henge_reply(messengers[side], event.id, "ok", 2);
+                (void)!henge_reply(messengers[side], event.id, "ok", 2);
             }
         }
     }

@@ -114,7 +114,7 @@ static enum henge_status request(void) {
         if (henge_messenger_next(messenger, &event) != HENGE_OK) {
             (void)henge_messenger_wait(messenger, 100);
         } else if (event.type == HENGE_REQUEST_RECEIVED) {
-            (void)henge_reply(messenger, event.id, "ok", 2);
+            (void)!henge_reply(messenger, event.id, "ok", 2);
         }
     }
     return status == HENGE_OK ? event.status : status;

@@ -234,11 +234,12 @@ struct call *call_send(struct henge_shard *shard, struct peer_link *target,
                                           .timeout_ms = request->timeout_ms,
                                           .payload = request->body,
                                           .payload_bytes = request->body_bytes,
-                                          .context = (char *)call + 1};
+                                          .context = (char *)call + 1,
+                                          .has_service = true,
+                                          .service = (uint16_t)(peer->service + hop->index)};
     const struct message_parts parts = {header, header_bytes, request->shared};
     const enum henge_status status =
-        messenger_request_to_service(shard->messenger, (uint16_t)(peer->service + hop->index),
-                                     request->is_ordered, &message, &parts, NULL);
+        messenger_request_parts(shard->messenger, request->is_ordered, &message, &parts, NULL);
     if (status != HENGE_OK) {
         target->is_full = status == HENGE_FULL;
         call_free(shard, call);

@@ -147,7 +147,7 @@ static void serve(const struct henge_message_event *event) {
     const struct request *request = event->payload;
     size_t count = 0;
     if (event->payload_bytes != sizeof(*request) || request->rings != place_of(0).rings) {
-        (void)henge_reject(messenger, event->id);
+        (void)!henge_reject(messenger, event->id);
         return;
     }
     put(request->write);
@@ -157,8 +157,8 @@ static void serve(const struct henge_message_event *event) {
         }
     }
     reply.has_range = henge_transfers_has(transfers, request->after, request->until);
-    (void)henge_reply(messenger, event->id, &reply,
-                      offsetof(struct reply, pairs) + count * sizeof(struct pair));
+    (void)!henge_reply(messenger, event->id, &reply,
+                       offsetof(struct reply, pairs) + count * sizeof(struct pair));
 }
 
 /* --- Writes --- */

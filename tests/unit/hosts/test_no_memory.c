@@ -51,7 +51,7 @@ static void talk(struct henge_node *node) {
         while (henge_messenger_next(messenger, &event) == HENGE_OK) {
             open -= event.type == HENGE_REQUEST_ENDED;
             if (event.type == HENGE_REQUEST_RECEIVED) {
-                (void)henge_reply(messenger, event.id, "ok", 2);
+                (void)!henge_reply(messenger, event.id, "ok", 2);
             }
         }
     }

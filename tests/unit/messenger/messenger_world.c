@@ -2,8 +2,46 @@
 #include "base/clock.h"
 #include "tests/support/nodes.h"
 #include <criterion/criterion.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+
+enum { LOG_LINES_MAX = 256, LOG_LINE_BYTES = 512 };
+
+static pthread_mutex_t log_lock = PTHREAD_MUTEX_INITIALIZER;
+static char log_lines[LOG_LINES_MAX][LOG_LINE_BYTES];
+static uint32_t log_count;
+
+static void log_keep(void *context, enum henge_log_level level, const char *line) {
+    (void)context, (void)level;
+    pthread_mutex_lock(&log_lock);
+    if (log_count < LOG_LINES_MAX) {
+        (void)snprintf(log_lines[log_count++], LOG_LINE_BYTES, "%s", line);
+    }
+    pthread_mutex_unlock(&log_lock);
+}
+
+uint32_t world_logged(const char *text) {
+    uint32_t count = 0;
+    pthread_mutex_lock(&log_lock);
+    for (uint32_t i = 0; i < log_count; i++) {
+        count += strstr(log_lines[i], text) != NULL;
+    }
+    pthread_mutex_unlock(&log_lock);
+    return count;
+}
+
+static struct henge_runtime *runtime_start(const struct henge_config *config) {
+    static const struct henge_log log = {
+        .size_bytes = sizeof(log), .level = HENGE_LOG_INFO, .write = log_keep};
+    const struct henge_runtime_options options = {.size_bytes = sizeof(options), .log = &log};
+    struct henge_runtime *runtime;
+    char reason[HENGE_REASON_BYTES] = "";
+    cr_assert_eq(henge_runtime_create(config, &options, &runtime, reason, sizeof(reason)), HENGE_OK,
+                 "%s", reason);
+    cr_assert_eq(henge_runtime_start(runtime), HENGE_OK);
+    return runtime;
+}
 
 static size_t ring_members(struct henge_reader *reader) {
     const struct henge_view *view;
@@ -41,7 +79,10 @@ void world_begin(struct world *world, uint32_t nodes, const struct world_options
         config.has_key = 1;
         memset(config.key, 7, sizeof(config.key));
     }
-    world->runtime = nodes_runtime(&config);
+    if (options->is_storage) {
+        cr_assert_eq(henge_config_set(&config, "ring.policy", "storage", NULL, 0), HENGE_OK);
+    }
+    world->runtime = runtime_start(&config);
     for (uint32_t i = 0; i < nodes; i++) {
         (void)snprintf(name, sizeof(name), "n%u", i);
         world->nodes[i] =

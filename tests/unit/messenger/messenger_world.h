@@ -20,12 +20,15 @@ struct world_options {
     enum henge_transport transport;
     bool has_loop; /* threads = 0: this thread polls the runtime, too */
     bool is_encrypted;
+    bool is_storage; /* the ring keeps dead members */
     struct henge_messenger_options messenger;
 };
 
 void world_begin(struct world *world, uint32_t nodes, const struct world_options *options);
 void world_end(struct world *world);
 
+/* How many lines of the log contain the text. */
+uint32_t world_logged(const char *text);
 /* The slot of a node in the view of another one. */
 uint32_t world_slot(struct world *world, uint32_t viewer, uint32_t node);
 /* Polls the messengers of all nodes whose bit is set until `node` has an event. Other nodes' events

@@ -35,7 +35,7 @@ static enum henge_status request(enum call_kind kind, uint64_t tag, size_t bytes
         return henge_request_with_header(client, &message, &tag, sizeof(tag), id_out);
     }
     const struct message_parts parts = parts_of(&tag);
-    return messenger_request_to_service(client, 0, kind == ORDERED, &message, &parts, id_out);
+    return messenger_request_parts(client, kind == ORDERED, &message, &parts, id_out);
 }
 
 static enum henge_status reply(uint64_t id, uint64_t tag, size_t bytes, uint64_t deadline_ns) {

@@ -301,7 +301,7 @@ Test(messenger, a_late_reply_cannot_complete_a_request_after_the_numbers_wrap, .
     cr_assert_eq(request(client, "new"), old_id + (UINT64_C(1) << 32));
     cr_assert_eq(henge_cancel(client, old_id), HENGE_NOT_FOUND);
     const struct henge_message_event event = world_await(&world, SERVER, BOTH);
-    (void)henge_reply(world.messengers[SERVER], held_id, "old", 4);
+    (void)!henge_reply(world.messengers[SERVER], held_id, "old", 4);
     cr_assert_eq(henge_reply(world.messengers[SERVER], event.id, "new", 4), HENGE_OK);
     expect_reply("new");
 }

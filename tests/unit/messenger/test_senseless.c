@@ -40,7 +40,7 @@ static void turn(void) {
                             memcmp(event.payload, answer, sizeof(answer)) == 0;
             }
             if (event.type == HENGE_REQUEST_RECEIVED && draw(2) == 0) {
-                (void)henge_reply(world.messengers[i], event.id, answer, sizeof(answer));
+                (void)!henge_reply(world.messengers[i], event.id, answer, sizeof(answer));
             }
         }
     }

@@ -15,7 +15,7 @@ target_link_options(test_replica PRIVATE LINKER:--wrap=henge_ring_hash)
 # test_last_copy.c preempts a shard.
 target_link_options(test_replica PRIVATE LINKER:--wrap=henge_topology_poll)
 # test_operations.c sees and alters the requests.
-target_link_options(test_replica PRIVATE LINKER:--wrap=messenger_request_to_service)
+target_link_options(test_replica PRIVATE LINKER:--wrap=messenger_request_parts)
 
 # With each of these mutants of base/mutant.h, the named case must fail.
 if(HENGE_SANITIZE STREQUAL "")

@@ -55,15 +55,13 @@ static bool garbles;
 static uint32_t forwards;
 
 /* The linker's --wrap option dictates these names. */
-__typeof__(messenger_request_to_service) __real_messenger_request_to_service,
-    __wrap_messenger_request_to_service;
+__typeof__(messenger_request_parts) __real_messenger_request_parts, __wrap_messenger_request_parts;
 
 /* Counts the FORWARDs, and may turn a COMPARE into a kind that its receiver does not know. */
-enum henge_status __wrap_messenger_request_to_service(struct henge_messenger *messenger,
-                                                      uint16_t service, bool is_ordered,
-                                                      const struct henge_message *message,
-                                                      const struct message_parts *parts,
-                                                      uint64_t *id_out) {
+enum henge_status __wrap_messenger_request_parts(struct henge_messenger *messenger, bool is_ordered,
+                                                 const struct henge_message *message,
+                                                 const struct message_parts *parts,
+                                                 uint64_t *id_out) {
     struct bytes_reader reader = bytes_reader_of(parts->header, parts->header_bytes);
     struct message_parts sent = *parts;
     uint8_t header[WIRE_HEADER_BYTES];
@@ -75,8 +73,7 @@ enum henge_status __wrap_messenger_request_to_service(struct henge_messenger *me
         header[sizeof(uint64_t)] = UNKNOWN_REQUEST;
         garbled++;
     }
-    return __real_messenger_request_to_service(messenger, service, is_ordered, message, &sent,
-                                               id_out);
+    return __real_messenger_request_parts(messenger, is_ordered, message, &sent, id_out);
 }
 
 static uint32_t update(void *context, struct henge_update *input) {
