@@ -103,6 +103,12 @@ if(URING_FOUND) # these compare henge with plain liburing
     set(uring_benchmarks net messages)
 endif()
 henge_bench(messenger/fanout LINK henge_static)
+henge_bench(messenger/forwarding LINK henge_static Threads::Threads)
+target_sources(bench_forwarding PRIVATE messenger/forwarding_calls.c messenger/forwarding_henge.c
+    messenger/forwarding_member.c messenger/forwarding_sockets.c)
+set(system_calls send recv epoll_ctl epoll_wait epoll_pwait2 sched_yield clock_gettime)
+list(TRANSFORM system_calls PREPEND LINKER:--wrap=)
+target_link_options(bench_forwarding PRIVATE ${system_calls})
 # Its phases use only the public API, and it talks to daemons as the henge command does.
 add_executable(bench_cluster
     cluster/busy.c cluster/command/cluster.c cluster/in_process.c cluster/loss.c cluster/machine.c
@@ -165,7 +171,7 @@ target_sources(bench_store PRIVATE
     scale/process.c scale/results.c scale/run.c scale/wakeups.c)
 # The programs that `henge bench` runs, and bench_single.
 foreach(name lookup balance formation ring_change sessions swap queue seal wire cluster single daemon
-        topology failover placement route follower store ${uring_benchmarks})
+        topology failover placement route follower forwarding store ${uring_benchmarks})
     install(PROGRAMS $<TARGET_FILE:bench_${name}> DESTINATION ${CMAKE_INSTALL_BINDIR}
         RENAME henge-bench-${name} COMPONENT benchmarks)
     if(HENGE_SANITIZE STREQUAL "") # the documented commands are tested on an installed tree

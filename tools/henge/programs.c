@@ -102,6 +102,7 @@ static const struct verb benches[] = {
     {"wire", "", "cost of decoding, encoding and merging a packet", bench_run},
     {"net", "", "per-packet cost in the I/O thread", bench_run},
     {"messages", "", "messaging performance between two processes", bench_run},
+    {"forwarding", "", "cost of a request, compared with plain sockets", bench_run},
     {"daemon", "", "resource usage of one henged in a large cluster", bench_run},
     {"cluster", "", "resource usage and detection times of N nodes", bench_run},
     {"topology", "", "time and traffic to spread a topology epoch", bench_run},
