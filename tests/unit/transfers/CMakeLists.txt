@@ -6,6 +6,9 @@ henge_unit_test(test_transfers TIER quick SANITIZED long
         test_ranges.c test_stop_check.c test_transfers.c test_zones.c stores.c world.c
         ${PROJECT_SOURCE_DIR}/tests/support/hosts.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
     LINK transfers simulation)
+henge_unit_test(test_fetch_sources TIER quick
+    SOURCES test_fetch_sources.c ${PROJECT_SOURCE_DIR}/services/transfers/fetch_sources.c
+    LINK base)
 henge_unit_test(test_default_tokens TIER ci
     SOURCES test_default_tokens.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK transfers simulation)
