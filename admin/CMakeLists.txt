@@ -39,6 +39,7 @@ henge_tool_parts(admin_requests
     requests/config_request.c requests/down_sample.c requests/key_requests.c requests/messages.c
     requests/metrics_text.c requests/own_topology.c requests/reload.c requests/remote.c
     requests/requests.c requests/gossip_stop.c requests/stop_request.c
+    requests/member_stores.c
     requests/transfers_drain.c requests/transfers_init.c requests/transfers_metric.c support/callback.c)
 henge_tool_parts(admin_server support/listen.c server.c support/web_page.c)
 henge_tool_parts(admin_interface admin.c)

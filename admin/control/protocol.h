@@ -15,7 +15,7 @@
  *     members                                 what `henge members --json` prints
  *     info        [brief true]                brief: without the topology and the application
  *     lookup      key, [count 1..8], [explain true]
- *                 [all_replicas true]         a managed topology's replicas take the place of count
+ *                 [all_replicas true]         a topology's or a store's replicas replace count
  *     ring        [ranges true], [saved true] saved: the bytes of henge_ring_save in hexadecimal;
  *                                             left out if the reply would be too long
  *                 [placement_of member]       see admin/json/ring_report.h

@@ -5,6 +5,7 @@
  * sends the reply to the client later. */
 #include "admin/common/clock.h"
 #include "admin/common/json_tools.h"
+#include "admin/requests/member_stores.h"
 #include "admin/requests/state.h"
 #include "admin/json/json_conditions.h"
 #include "admin/json/json_topology.h"
@@ -321,8 +322,9 @@ static void info_amend(struct henge_admin *admin, const json_t *request, json_t 
 
 static uint32_t replicas_of(const struct henge_admin *admin, const struct henge_view *view,
                             uint32_t otherwise) {
-    const uint32_t replicas = admin->topology.replicas;
-    return henge_view_epoch(view) != 0 && replicas != 0 ? replicas : otherwise;
+    const uint32_t replicas =
+        henge_view_epoch(view) != 0 ? admin->topology.replicas : stores_replicas(view);
+    return replicas != 0 ? replicas : otherwise;
 }
 
 /* A replica with its own key hash advertises it, and all owners must have the same. */

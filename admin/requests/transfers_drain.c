@@ -2,27 +2,16 @@
 #include "admin/requests/transfers_drain.h"
 #include "admin/common/json_tools.h"
 #include "admin/control/protocol.h"
+#include "admin/requests/member_stores.h"
 #include "admin/requests/node_changes.h"
 
 #include <henge/henge.h>
-#include <stdlib.h>
 #include <string.h>
-
-/* The fields of a store's marker, as core/node/stores/store_marker.h documents them. */
-enum { STORES_MAX = 32, FIELD_ROLE = 0, FIELD_REPLICAS = 5 };
 
 struct drain_check {
     bool has_transfers;
     size_t remaining, replicas; /* of a store that would lack owners; both 0 if there is none */
 };
-
-static unsigned long marker_field(const char *marker, int index) {
-    unsigned long value = 0;
-    for (char *end; index >= 0; index--, marker = end) {
-        value = strtoul(marker, &end, 16);
-    }
-    return value;
-}
 
 static struct drain_check check_drain(const struct henge_view *view) {
     struct drain_check check = {.has_transfers = false};
@@ -31,19 +20,14 @@ static struct drain_check check_drain(const struct henge_view *view) {
         henge_members_by_slot(view, henge_view_self(view), &self) != HENGE_OK) {
         return check;
     }
-    check.has_transfers = henge_member_metadata_get(&self, "henge.arrived") != NULL;
-    for (int i = 0; i < STORES_MAX; i++) {
-        char key[32];
-        (void)snprintf(key, sizeof(key), "henge.store.%02d", i);
-        const char *marker = henge_member_metadata_get(&self, key);
-        if (marker == NULL) {
-            continue;
-        }
+    check.has_transfers = member_has_transfers(&self);
+    struct member_store stores[MEMBER_STORES_MAX];
+    const size_t count = member_stores(&self, stores);
+    for (size_t i = 0; i < count; i++) {
         const struct henge_ring *next =
-            marker_field(marker, FIELD_ROLE) == 0
-                ? henge_view_ring(view, HENGE_RING_NEXT)
-                : henge_view_ring_of_role(view, self.role, HENGE_RING_NEXT);
-        const size_t replicas = marker_field(marker, FIELD_REPLICAS);
+            stores[i].has_role ? henge_view_ring_of_role(view, self.role, HENGE_RING_NEXT)
+                               : henge_view_ring(view, HENGE_RING_NEXT);
+        const size_t replicas = stores[i].replicas;
         if (next != NULL && henge_ring_name(next, self.slot) != NULL &&
             self.ring_state != HENGE_RING_JOINING && henge_ring_members_count(next) <= replicas) {
             check.remaining = henge_ring_members_count(next) - 1;

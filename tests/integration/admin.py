@@ -241,6 +241,27 @@ class Application(Case):
         self.assertIn("changes has left", self.henge("--on", "changes", "leave"))
         self.assertEqual(changes.wait(PATIENCE_S), 0, self.log("changes"))
 
+    def check_copies(self, copies):
+        """c has no store, so it goes by the others. Returns what each member's status says."""
+        self.touch(f"{copies}.copies")
+        self.start("a", control="a.sock")
+        joining = {"join": json.loads(self.henge("info", "--json"))["address"]}
+        self.start("b", control="b.sock", **joining)
+        self.remove(f"{copies}.copies")
+        self.start("c", control="c.sock", **joining)
+        for name in "abc":
+            expect("3 owners", self.henge, "--on", name, "status")
+            expect(rf'"replicas": ?{copies}\b', self.henge, "--on", name, "ring", "--json")
+        return [self.henge("--on", name, "status") for name in "abc"]
+
+    def test_status_of_a_store_with_one_copy(self):
+        for status in self.check_copies(1):
+            self.assertNotIn("replicas", status)
+
+    def test_status_of_a_store_with_two_copies(self):
+        for status in self.check_copies(2):
+            self.assertRegex(status, r"with\s+2\s+replicas")
+
     def test_addresses_in_use(self):
         self.start_managed()
         for name, settings, complaint in [

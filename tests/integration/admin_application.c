@@ -4,7 +4,8 @@
  *     NAME.fail  the callback NAME fails     NAME.hang  it, or the event loop ("loop"), hangs
  *     NAME.slow  it takes 300 ms             stdin.closed  standard input is closed
  *     children.ignored  SIGCHLD is ignored   children.reaped  a signal handler reaps them all
- *     database.fail  the condition app.database_down is active */
+ *     database.fail  the condition app.database_down is active
+ *     N.copies  without a topology, it has an empty store with N replicas, 1 or 2 */
 #include <henge/admin.h>
 #include <henge/henge.h>
 #include <errno.h>
@@ -65,18 +66,21 @@ static enum henge_status check_database(struct henge_node *node) {
                : henge_condition_clear(node, "app.database_down");
 }
 
+static uint64_t now_ns(void) {
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
+
 /* Prints each epoch. Returns false if it gets the result of a change, as it has requested none. */
 static bool run(struct henge_topology *topology) {
     struct pollfd wait = {.fd = henge_topology_fd(topology), .events = POLLIN};
     struct henge_topology_status status = {.size_bytes = sizeof(status)};
     struct henge_topology_event event;
     for (uint64_t epoch = 0; !is_leaving; epoch = status.epoch) {
-        struct timespec now;
         uint64_t next_ns;
         (void)behave("loop", NULL, 0);
-        clock_gettime(CLOCK_MONOTONIC, &now);
-        if (henge_topology_poll(topology, (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec,
-                                &next_ns) != HENGE_OK) {
+        if (henge_topology_poll(topology, now_ns(), &next_ns) != HENGE_OK) {
             return false;
         }
         while (henge_topology_next(topology, &event) == HENGE_OK) {
@@ -92,6 +96,16 @@ static bool run(struct henge_topology *topology) {
         (void)poll(&wait, 1, 100);
     }
     return true;
+}
+
+static bool create_store(struct henge_node *node, struct henge_transfers **transfers_out) {
+    const struct henge_transfers_options options = {.size_bytes = sizeof(options),
+                                                    .replicas = exists("1", "copies")   ? 1
+                                                                : exists("2", "copies") ? 2
+                                                                                        : 0,
+                                                    .is_empty = true};
+    return options.replicas == 0 ||
+           henge_transfers_create(node, &options, transfers_out) == HENGE_OK;
 }
 
 static void reap(int number) {
@@ -127,6 +141,8 @@ int main(void) {
     struct henge_topology_store store;
     struct henge_node *node;
     struct henge_admin *admin;
+    struct henge_transfers *transfers = NULL;
+    uint64_t next_ns;
     char reason[HENGE_REASON_BYTES];
     const size_t bytes = sizeof(reason);
     watch_children();
@@ -141,6 +157,7 @@ int main(void) {
         (!has_topology ||
          (henge_topology_configure(&config, &settings, &store, reason, bytes) == HENGE_OK &&
           henge_topology_create(node, &settings, &options.topology, reason, bytes) == HENGE_OK)) &&
+        create_store(node, &transfers) &&
         (!exists("stdin", "closed") || close(STDIN_FILENO) == 0) &&
         henge_condition_define(node, "app.database_down", HENGE_SEVERITY_CRITICAL, true) ==
             HENGE_OK &&
@@ -149,7 +166,9 @@ int main(void) {
         fprintf(stderr, "open [%s]\n", henge_admin_url(admin));
         is_ok = !has_topology || run(options.topology);
         while (is_ok && !is_leaving) {
-            is_ok = check_database(node) == HENGE_OK;
+            is_ok = check_database(node) == HENGE_OK &&
+                    (transfers == NULL ||
+                     henge_transfers_poll(transfers, now_ns(), &next_ns) == HENGE_OK);
             usleep(100000);
         }
         henge_admin_close(admin);
@@ -158,6 +177,9 @@ int main(void) {
     }
     if (options.topology != NULL) {
         henge_topology_destroy(options.topology);
+    }
+    if (transfers != NULL) {
+        henge_transfers_destroy(transfers);
     }
     henge_close(node, 1000);
     return is_ok ? 0 : 1;
