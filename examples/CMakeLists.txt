@@ -22,11 +22,16 @@ if(TARGET henge_static)
     if(HENGE_PROGRAMS AND TARGET PkgConfig::LMDB) # tested by tests/integration/replica_example.py
         add_executable(example_replica replica.c)
         target_link_libraries(example_replica PRIVATE henge_admin_shared PkgConfig::LMDB)
+    endif()
 
-        add_executable(example_quorum # tested by tests/integration/quorum
-            quorum/admin.c quorum/disk.c quorum/http.c quorum/main.c quorum/mover.c quorum/quorum.c
-            quorum/record.c quorum/repair.c quorum/replica.c quorum/rpc.c)
-        target_link_libraries(example_quorum PRIVATE henge_admin_shared PkgConfig::LMDB Threads::Threads)
+    pkg_check_modules(MICROHTTPD IMPORTED_TARGET libmicrohttpd)
+    if(TARGET example_replica AND MICROHTTPD_FOUND) # tested by tests/integration/quorum
+        add_executable(example_quorum
+            quorum/admin.c quorum/changes.c quorum/disk.c quorum/http.c quorum/loop.c quorum/main.c
+            quorum/mover.c quorum/quorum.c quorum/record.c quorum/repair.c quorum/replica.c quorum/rpc.c
+            quorum/writer.c)
+        target_link_libraries(example_quorum PRIVATE
+            henge_admin_shared PkgConfig::LMDB PkgConfig::MICROHTTPD Threads::Threads)
     endif()
 endif()
 

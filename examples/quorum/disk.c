@@ -96,6 +96,16 @@ void disk_close(struct disk *disk) {
     mdb_env_close(disk->env);
 }
 
+struct disk_reader disk_reader_open(const struct disk *disk) {
+    MDB_txn *txn = begin(disk, MDB_RDONLY);
+    mdb_txn_reset(txn);
+    return (struct disk_reader){disk, txn};
+}
+
+void disk_reader_close(struct disk_reader *reader) {
+    mdb_txn_abort(reader->txn);
+}
+
 /* --- Single records --- */
 
 /* The result points into `space`. */
@@ -118,18 +128,17 @@ static struct version version_of(struct slice encoded) {
     return record_take(&encoded, &record) ? record.version : (struct version){0};
 }
 
-void disk_get(const struct disk *disk, const struct record *wanted, struct buffer *out) {
+void disk_get(struct disk_reader *reader, const struct record *wanted, struct buffer *out) {
     struct table_key space;
-    MDB_txn *txn = begin(disk, MDB_RDONLY);
-    buffer_append(out, find(disk, txn, key_of(wanted, &space)));
-    mdb_txn_abort(txn);
+    check(mdb_txn_renew(reader->txn));
+    buffer_append(out, find(reader->disk, reader->txn, key_of(wanted, &space)));
+    mdb_txn_reset(reader->txn);
 }
 
-size_t disk_merge(const struct disk *disk, struct slice records) {
+size_t disk_merge(const struct disk *disk, MDB_txn *txn, struct slice records) {
     struct table_key space;
     struct record record;
     size_t stored = 0;
-    MDB_txn *txn = disk_begin(disk);
     for (const char *start = records.bytes; record_take(&records, &record); start = records.bytes) {
         MDB_val key = key_of(&record, &space);
         MDB_val value = {.mv_size = (size_t)(records.bytes - start), .mv_data = (void *)start};
@@ -138,14 +147,12 @@ size_t disk_merge(const struct disk *disk, struct slice records) {
             stored++;
         }
     }
-    disk_commit(txn);
     return stored;
 }
 
-void disk_erase(const struct disk *disk, struct slice records) {
+void disk_erase(const struct disk *disk, MDB_txn *txn, struct slice records) {
     struct table_key space;
     struct record record;
-    MDB_txn *txn = disk_begin(disk);
     while (record_take(&records, &record)) {
         MDB_val key = key_of(&record, &space);
         const struct slice stored = find(disk, txn, key);
@@ -153,7 +160,6 @@ void disk_erase(const struct disk *disk, struct slice records) {
             check(mdb_del(txn, disk->table, &key, NULL));
         }
     }
-    disk_commit(txn);
 }
 
 /* --- Spans --- */
@@ -186,9 +192,9 @@ static bool scan_next(struct scan *scan) {
     return scan->hash <= scan->span.last;
 }
 
-uint64_t disk_read_page(const struct disk *disk, struct span span, struct buffer *page) {
-    MDB_txn *txn = begin(disk, MDB_RDONLY);
-    struct scan scan = scan_open(disk, txn, span);
+uint64_t disk_read_page(struct disk_reader *reader, struct span span, struct buffer *page) {
+    check(mdb_txn_renew(reader->txn));
+    struct scan scan = scan_open(reader->disk, reader->txn, span);
     page->size = 0;
     while (scan_next(&scan)) {
         buffer_append(page, (struct slice){scan.value.mv_data, scan.value.mv_size});
@@ -197,7 +203,7 @@ uint64_t disk_read_page(const struct disk *disk, struct span span, struct buffer
         }
     }
     mdb_cursor_close(scan.cursor);
-    mdb_txn_abort(txn);
+    mdb_txn_reset(reader->txn);
     return scan.span.last;
 }
 

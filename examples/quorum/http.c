@@ -1,115 +1,70 @@
-/* http.c - the interface for clients: GET, PUT and DELETE of /KEY.
+/* http.c - see http.h.
  *
- * This is just enough HTTP for curl. A worker serves one connection at a time, and one request on
- * each. The key is the path as it was sent, without decoding. */
-#include "quorum.h"
-#include "rpc.h"
+ * A connection is suspended while its operation runs. The key is the path as it was sent, without
+ * decoding. */
+#include "http.h"
 
 #include <err.h>
-#include <errno.h>
-#include <stdio.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
-#include <sys/time.h>
-#include <unistd.h>
 
-enum { LINE_BYTES = 4096, CLIENT_TIMEOUT_S = 5 };
+enum { IDLE_TIMEOUT_S = 60, CONNECTIONS_MAX = 16384 };
 
-struct http_request {
-    char line[LINE_BYTES];
-    const char *method; /* this and the key point into `line` */
-    struct slice key;
-    char token[LINE_BYTES];
-    char body[VALUE_BYTES_MAX];
-    size_t body_size;
+enum stage { READING_HEADERS = 0, READING_BODY, SUCCEEDED, FAILED };
+
+/* One request and its response. */
+struct exchange {
+    struct MHD_Connection *connection;
+    enum stage stage;
+    struct buffer body;
+    struct operation operation;
+    char path[];
 };
 
-/* --- Parsing --- */
+/* --- Checking requests --- */
 
-/* On a socket with a timeout, a call fails with EINTR if the process is paused and resumed, even
- * without a signal handler. */
-static bool read_bytes(FILE *input, char *bytes, size_t size) {
-    size_t done = 0;
-    do {
-        clearerr(input);
-        done += fread(bytes + done, 1, size - done, input);
-    } while (done < size && ferror(input) && errno == EINTR);
-    return done == size;
-}
-
-static bool read_line(FILE *input, char line[LINE_BYTES]) {
-    for (size_t i = 0; i + 1 < LINE_BYTES && read_bytes(input, &line[i], 1); i++) {
-        if (line[i] == '\n') {
-            line[i + 1] = '\0';
-            return strlen(line) == i + 1;
-        }
-    }
-    return false;
-}
-
-static bool has_name(const char *header, const char *name) {
-    return strncasecmp(header, name, strlen(name)) == 0;
-}
-
-/* Like read_request. */
-static const char *read_body(FILE *input, struct http_request *request) {
-    char header[LINE_BYTES];
-    bool has_length = false;
-    request->body_size = 0;
-    request->token[0] = '\0';
-    while (read_line(input, header)) {
-        if (header[strspn(header, "\r")] == '\n') {
-            if (!has_length && strcmp(request->method, "PUT") == 0) {
-                return "PUT needs a Content-Length; chunked bodies are not supported\n";
-            }
-            const bool is_whole = read_bytes(input, request->body, request->body_size);
-            return is_whole ? NULL : "the body is shorter than Content-Length\n";
-        }
-        if (has_name(header, "Authorization:")) {
-            sscanf(strchr(header, ':') + 1, "%*s %4095s", request->token);
-        }
-        if (has_name(header, "Content-Length:")) {
-            const char *number = strchr(header, ':') + 1;
-            char *end;
-            has_length = true;
-            request->body_size = strtoul(number, &end, 10);
-            if (end == number || end[strspn(end, " \t\r")] != '\n' ||
-                request->body_size > VALUE_BYTES_MAX) {
-                return "Content-Length must be a number from 0 to 65536\n";
-            }
-        }
-    }
-    return "a header is incomplete or too long\n";
+static const char *header(const struct exchange *exchange, const char *name) {
+    return MHD_lookup_connection_value(exchange->connection, MHD_HEADER_KIND, name);
 }
 
 /* Returns NULL, or what is wrong with the request. */
-static const char *read_request(FILE *input, struct http_request *request) {
-    if (!read_line(input, request->line)) {
-        return "the request line is incomplete or too long\n";
-    }
-    char *rest = request->line;
-    request->method = strsep(&rest, " ");
-    const char *path = strsep(&rest, " ");
-    if (rest == NULL || path[0] != '/' || strncmp(rest, "HTTP/1.", strlen("HTTP/1.")) != 0) {
+static const char *find_problem(const struct exchange *exchange, const char *method) {
+    const size_t path_size = strlen(exchange->path);
+    const char *length = header(exchange, MHD_HTTP_HEADER_CONTENT_LENGTH);
+    if (exchange->path[0] != '/' || strchr(exchange->path, ' ') != NULL) {
         return "expected METHOD /KEY HTTP/1.x\n";
     }
-    request->key = (struct slice){path + 1, strlen(path + 1)};
-    if (request->key.size == 0 || request->key.size > KEY_BYTES_MAX) {
+    if (path_size == 1 || path_size - 1 > KEY_BYTES_MAX) {
         return "a key must have 1 to 255 bytes\n";
     }
-    return read_body(input, request);
+    if (header(exchange, MHD_HTTP_HEADER_TRANSFER_ENCODING) != NULL ||
+        (length == NULL && strcmp(method, "PUT") == 0)) {
+        return "PUT needs a Content-Length; chunked bodies are not supported\n";
+    }
+    if (length != NULL && strtoull(length, NULL, 10) > VALUE_BYTES_MAX) {
+        return "Content-Length must be a number from 0 to 65536\n";
+    }
+    return NULL;
 }
 
 /* The time that this takes does not reveal how much of a guess is right. */
-static bool is_authorized(const char *token, const char *given) {
+static bool is_authorized(const struct exchange *exchange, const char *token) {
     if (token == NULL) {
         return true;
     }
-    const size_t size = strlen(token);
-    unsigned difference = strlen(given) != size;
-    for (size_t i = 0; given[i] != '\0'; i++) {
+    const char *given = header(exchange, MHD_HTTP_HEADER_AUTHORIZATION);
+    if (given == NULL || strncasecmp(given, "Bearer ", strlen("Bearer ")) != 0) {
+        return false;
+    }
+    given += strlen("Bearer");
+    given += strspn(given, " ");
+    const size_t size = strlen(token), given_size = strcspn(given, " \t");
+    unsigned difference = given_size != size;
+    for (size_t i = 0; i < given_size; i++) {
         difference |= (unsigned char)(given[i] ^ token[i % size]);
     }
     return difference == 0;
@@ -121,57 +76,109 @@ static struct slice text(const char *string) {
     return (struct slice){string, strlen(string)};
 }
 
-/* A client that has gone away does not need the response, so errors are ignored. */
-static void respond(int client, const char *status, struct slice body) {
-    dprintf(client, "HTTP/1.0 %s\r\nContent-Length: %zu\r\n\r\n", status, body.size);
-    for (size_t done = 0; done < body.size;) { /* see read_bytes */
-        const ssize_t sent = send(client, body.bytes + done, body.size - done, 0);
-        if (sent < 0 && errno != EINTR) {
-            return;
-        }
-        done += sent > 0 ? (size_t)sent : 0;
+/* The body is not copied, so it must last as long as the exchange. */
+static enum MHD_Result respond(struct exchange *exchange, unsigned status, struct slice body) {
+    struct MHD_Response *response =
+        MHD_create_response_from_buffer(body.size, (void *)body.bytes, MHD_RESPMEM_PERSISTENT);
+    if (response == NULL) {
+        return MHD_NO; /* closes the connection */
     }
+    if (status == MHD_HTTP_UNAUTHORIZED) {
+        MHD_add_response_header(response, "WWW-Authenticate", "Bearer");
+    }
+    const enum MHD_Result result = MHD_queue_response(exchange->connection, status, response);
+    MHD_destroy_response(response);
+    return result;
 }
 
-static void serve_read(struct worker *worker, int client, struct record record) {
-    struct buffer space = {0};
-    if (!quorum_read(worker, &record, &space)) {
-        respond(client, "503 Service Unavailable", text("no quorum; try again\n"));
-    } else if (record.is_tombstone) {
-        respond(client, "404 Not Found", text("no such key\n"));
-    } else {
-        respond(client, "200 OK", record.value);
+static enum MHD_Result respond_with_result(struct exchange *exchange) {
+    const struct operation *operation = &exchange->operation;
+    if (exchange->stage == FAILED) {
+        return respond(exchange, MHD_HTTP_SERVICE_UNAVAILABLE,
+                       text(operation->is_write
+                                ? "no quorum; the write may or may not take effect\n"
+                                : "no quorum; try again\n"));
     }
-    free(space.bytes);
+    if (operation->is_write) {
+        return respond(exchange, MHD_HTTP_OK, text(""));
+    }
+    return operation->record.is_tombstone
+               ? respond(exchange, MHD_HTTP_NOT_FOUND, text("no such key\n"))
+               : respond(exchange, MHD_HTTP_OK, operation->record.value);
 }
 
-static void serve_write(struct worker *worker, int client, struct record record) {
-    if (quorum_write(worker, record)) {
-        respond(client, "200 OK", text(""));
-    } else {
-        respond(client, "503 Service Unavailable",
-                text("no quorum; the write may or may not take effect\n"));
-    }
+/* --- Serving --- */
+
+static void finish_operation(void *context, bool has_succeeded) {
+    struct exchange *exchange = context;
+    exchange->stage = has_succeeded ? SUCCEEDED : FAILED;
+    MHD_resume_connection(exchange->connection);
 }
 
-static void serve(struct worker *worker, int client, FILE *input) {
-    struct http_request request;
-    const char *problem = read_request(input, &request);
-    if (problem != NULL) {
-        respond(client, "400 Bad Request", text(problem));
-    } else if (!is_authorized(worker->store->token, request.token)) {
-        respond(client, "401 Unauthorized\r\nWWW-Authenticate: Bearer",
-                text("send the header 'Authorization: Bearer TOKEN', with the store's token\n"));
-    } else if (strcmp(request.method, "GET") == 0) {
-        serve_read(worker, client, (struct record){.key = request.key});
-    } else if (strcmp(request.method, "PUT") == 0) {
-        const struct slice value = {request.body, request.body_size};
-        serve_write(worker, client, (struct record){.key = request.key, .value = value});
-    } else if (strcmp(request.method, "DELETE") == 0) {
-        serve_write(worker, client, (struct record){.key = request.key, .is_tombstone = true});
-    } else {
-        respond(client, "501 Not Implemented", text("use GET, PUT or DELETE\n"));
+static enum MHD_Result start_operation(struct coordinator *coordinator, struct exchange *exchange,
+                                       const char *method) {
+    struct operation *operation = &exchange->operation;
+    if (!is_authorized(exchange, coordinator->worker->store->token)) {
+        return respond(
+            exchange, MHD_HTTP_UNAUTHORIZED,
+            text("send the header 'Authorization: Bearer TOKEN', with the store's token\n"));
     }
+    if (strcmp(method, "PUT") == 0) {
+        operation->is_write = true;
+        operation->record.value = buffer_slice(&exchange->body);
+    } else if (strcmp(method, "DELETE") == 0) {
+        operation->is_write = true;
+        operation->record.is_tombstone = true;
+    } else if (strcmp(method, "GET") != 0) {
+        return respond(exchange, MHD_HTTP_NOT_IMPLEMENTED, text("use GET, PUT or DELETE\n"));
+    }
+    operation->record.key = text(exchange->path + 1);
+    operation->finish = finish_operation;
+    operation->context = exchange;
+    MHD_suspend_connection(exchange->connection);
+    quorum_start(coordinator, operation);
+    return MHD_YES;
+}
+
+/* libmicrohttpd calls this after the headers, for each part of the body, at the end of the request,
+ * and again when the connection has been resumed. */
+static enum MHD_Result serve(void *coordinator, struct MHD_Connection *connection, const char *url,
+                             const char *method, const char *version, const char *part,
+                             size_t *part_size, void **state) {
+    struct exchange *exchange = *state;
+    (void)connection, (void)url, (void)version;
+    if (exchange->stage == READING_HEADERS) {
+        const char *problem = find_problem(exchange, method);
+        exchange->stage = READING_BODY;
+        return problem == NULL ? MHD_YES : respond(exchange, MHD_HTTP_BAD_REQUEST, text(problem));
+    }
+    if (*part_size > 0) {
+        buffer_append(&exchange->body, (struct slice){part, *part_size});
+        *part_size = 0;
+        return MHD_YES;
+    }
+    return exchange->stage == READING_BODY ? start_operation(coordinator, exchange, method)
+                                           : respond_with_result(exchange);
+}
+
+/* Only this callback sees the path before it is decoded. */
+static void *begin_exchange(void *unused, const char *path, struct MHD_Connection *connection) {
+    const struct slice sent = text(path != NULL ? path : "");
+    struct exchange *exchange = allocate(sizeof(*exchange) + sent.size + 1);
+    (void)unused;
+    *exchange = (struct exchange){.connection = connection};
+    memcpy(exchange->path, sent.bytes, sent.size + 1);
+    return exchange;
+}
+
+/* This is never called for a suspended connection, even if the client has gone. */
+static void end_exchange(void *unused, struct MHD_Connection *connection, void **state,
+                         enum MHD_RequestTerminationCode reason) {
+    struct exchange *exchange = *state;
+    (void)unused, (void)connection, (void)reason;
+    free(exchange->operation.space.bytes);
+    free(exchange->body.bytes);
+    free(exchange);
 }
 
 /* --- Connections --- */
@@ -180,7 +187,7 @@ int http_listen(const struct henge_address *address) {
     struct sockaddr_storage storage;
     const socklen_t size = henge_address_to_sockaddr(address, &storage);
     const int enabled = 1;
-    /* All idle workers wake up for a connection, and those that lose the race must not block. */
+    /* All idle loops wake up for a connection, and those that lose the race must not block. */
     const int listener = socket(storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (listener < 0 ||
         setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &enabled, sizeof(enabled)) != 0 ||
@@ -192,22 +199,48 @@ int http_listen(const struct henge_address *address) {
     return listener;
 }
 
-void http_run(struct worker *worker) {
-    const struct timeval timeout = {.tv_sec = CLIENT_TIMEOUT_S};
-    while (!worker->store->is_stopping) {
-        const int client = accept(worker->store->listener, NULL, NULL);
-        if (client < 0) {
-            rpc_idle(worker, worker->store->listener, UINT64_MAX);
-            continue;
-        }
-        setsockopt(client, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
-        setsockopt(client, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
-        FILE *input = fdopen(client, "r");
-        if (input == NULL) {
-            close(client);
-            continue;
-        }
-        serve(worker, client, input);
-        fclose(input);
+/* Clients may have half of the descriptors, so that they cannot cut this member off from the others
+ * or from its files. Further connections wait until one has closed. */
+static unsigned connections_per_loop(const struct store *store) {
+    struct rlimit files = {0};
+    getrlimit(RLIMIT_NOFILE, &files);
+    const rlim_t half = files.rlim_cur / 2;
+    return (half < CONNECTIONS_MAX ? (unsigned)half : CONNECTIONS_MAX) / store->loops;
+}
+
+struct MHD_Daemon *http_start(struct coordinator *coordinator) {
+    const struct store *store = coordinator->worker->store;
+    const int listener = fcntl(store->listener, F_DUPFD_CLOEXEC, 0); /* http_stop closes it */
+    if (listener < 0) {
+        err(EXIT_FAILURE, "cannot start an event loop");
     }
+    /* clang-format off */
+    struct MHD_Daemon *http = MHD_start_daemon(
+        MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL, serve, coordinator,
+        MHD_OPTION_LISTEN_SOCKET, listener,
+        MHD_OPTION_URI_LOG_CALLBACK, begin_exchange, NULL,
+        MHD_OPTION_NOTIFY_COMPLETED, end_exchange, NULL,
+        MHD_OPTION_CONNECTION_LIMIT, connections_per_loop(store),
+        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_TIMEOUT_S,
+        MHD_OPTION_END);
+    /* clang-format on */
+    if (http == NULL) {
+        errx(EXIT_FAILURE, "cannot start libmicrohttpd: out of memory or descriptors");
+    }
+    return http;
+}
+
+void http_stop(struct MHD_Daemon *http) {
+    MHD_stop_daemon(http);
+}
+
+int http_fd(struct MHD_Daemon *http) {
+    return MHD_get_daemon_info(http, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
+}
+
+uint64_t http_run(struct MHD_Daemon *http) {
+    MHD_UNSIGNED_LONG_LONG timeout_ms;
+    MHD_run(http);
+    return MHD_get_timeout(http, &timeout_ms) == MHD_YES ? monotonic_ns() + timeout_ms * NS_PER_MS
+                                                         : NEVER;
 }

@@ -1,15 +1,18 @@
 /* main.c - starts and stops a member of the quorum store. README.md describes the store.
- * Build: cc *.c $(pkg-config --cflags --libs henge-admin lmdb) -pthread -o quorum-store */
-#include "store.h"
+ * Build: cc *.c $(pkg-config --cflags --libs henge-admin lmdb libmicrohttpd) -pthread */
+#include "http.h"
+#include "mover.h"
 
 #include <err.h>
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
-enum { HTTP_THREADS = 8, REPLICA_THREADS = 4, THREADS = HTTP_THREADS + REPLICA_THREADS + 2 };
+enum { DEFAULT_LOOPS_MAX = 4, LOOPS_MAX = 64 };
 enum { STOP_TIMEOUT_MS = 10000, REPAIR_INTERVAL_S = 60, REPAIR_INTERVAL_S_MAX = 86400 };
 enum { EXIT_USAGE = 2 };
 
@@ -31,17 +34,22 @@ static void load_config(struct henge_config *config) {
     }
 }
 
-static unsigned repair_interval_ms(void) {
-    const char *text = getenv("STORE_REPAIR_INTERVAL_S");
+static unsigned number_setting(const char *name, unsigned default_value, long max) {
+    const char *text = getenv(name);
     if (text == NULL) {
-        return REPAIR_INTERVAL_S * 1000;
+        return default_value;
     }
     char *end;
-    const long seconds = strtol(text, &end, 10);
-    if (*end != '\0' || seconds < 1 || seconds > REPAIR_INTERVAL_S_MAX) {
-        errx(EXIT_USAGE, "STORE_REPAIR_INTERVAL_S must be from 1 to %d", REPAIR_INTERVAL_S_MAX);
+    const long value = strtol(text, &end, 10);
+    if (*end != '\0' || value < 1 || value > max) {
+        errx(EXIT_USAGE, "%s must be from 1 to %ld", name, max);
     }
-    return (unsigned)seconds * 1000;
+    return (unsigned)value;
+}
+
+static unsigned default_loops(void) {
+    const long cpus = sysconf(_SC_NPROCESSORS_ONLN);
+    return cpus >= 1 && cpus < DEFAULT_LOOPS_MAX ? (unsigned)cpus : DEFAULT_LOOPS_MAX;
 }
 
 static const char *client_token(void) {
@@ -52,47 +60,77 @@ static const char *client_token(void) {
     return token;
 }
 
+/* Each loop has connections to every member, and to its clients. */
+static void raise_descriptor_limit(void) {
+    struct rlimit files;
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
+        files.rlim_cur = files.rlim_max;
+        setrlimit(RLIMIT_NOFILE, &files);
+    }
+}
+
 /* --- Threads --- */
 
-struct job {
-    const char *name;
-    void (*run)(struct worker *worker);
-    unsigned threads;
-};
+/* Requests to a member that has stalled pile up until they time out, although their operations have
+ * succeeded without it. There must be capacity for those at a loop's full rate. */
+enum { LOOP_REQUESTS_MAX = 256 * 1024 };
+enum { EARLY_FLUSH_BYTES = 16 * 1024 }; /* small requests wait for the end of the iteration */
 
-static const struct job jobs[] = {
-    {"replica", replica_run, REPLICA_THREADS},
-    {"mover", mover_run, 1},
-    {"repair", repair_run, 1},
-    {"http", http_run, HTTP_THREADS},
-};
-
-/* A messenger belongs to the thread that creates it. */
+/* A messenger belongs to the thread that creates it. Only the loops serve requests, and henge
+ * distributes the incoming connections among them. */
 static void *work(void *argument) {
     struct worker *worker = argument;
-    const struct job *job = worker->job;
-    const struct henge_messenger_options options = {
-        .size_bytes = sizeof(options), .name = job->name, .is_client = job->run != replica_run};
-    if (henge_reader_create(worker->store->node, job->name, &worker->reader) != HENGE_OK ||
-        henge_messenger_create(worker->store->node, &options, &worker->messenger) != HENGE_OK) {
+    struct store *store = worker->store;
+    const bool is_loop = worker->run == loop_run;
+    const struct henge_messenger_options options = {.size_bytes = sizeof(options),
+                                                    .name = worker->name,
+                                                    .is_client = !is_loop,
+                                                    .requests_max = is_loop ? LOOP_REQUESTS_MAX : 0,
+                                                    .early_flush_bytes = EARLY_FLUSH_BYTES};
+    if (henge_reader_create(store->node, worker->name, &worker->reader) != HENGE_OK ||
+        henge_messenger_create(store->node, &options, &worker->messenger) != HENGE_OK) {
         errx(EXIT_FAILURE, "cannot start a thread: out of memory, descriptors or readers");
     }
-    job->run(worker);
+    worker->disk = disk_reader_open(&store->disk);
+    worker->run(worker);
+    disk_reader_close(&worker->disk);
     henge_messenger_destroy(worker->messenger);
     henge_reader_destroy(worker->reader);
     free(worker->scratch.bytes);
     return NULL;
 }
 
-static void start_workers(struct store *store, struct worker workers[THREADS]) {
-    struct worker *worker = workers;
-    for (const struct job *job = jobs; worker < workers + THREADS; job++) {
-        for (unsigned i = 0; i < job->threads; i++, worker++) {
-            *worker = (struct worker){.store = store, .job = job};
-            if (pthread_create(&worker->thread, NULL, work, worker) != 0) {
-                errx(EXIT_FAILURE, "cannot start a thread");
-            }
-        }
+static void start_worker(struct worker *worker, struct store *store, const char *name,
+                         void (*run)(struct worker *)) {
+    *worker = (struct worker){.store = store, .name = name, .run = run};
+    mailbox_open(&worker->mailbox);
+    if (pthread_create(&worker->thread, NULL, work, worker) != 0) {
+        errx(EXIT_FAILURE, "cannot start a thread");
+    }
+}
+
+enum { WRITER, REPAIRER, FIRST_LOOP, WORKERS_MAX = FIRST_LOOP + LOOPS_MAX };
+
+static void start_workers(struct store *store, struct worker workers[WORKERS_MAX]) {
+    store->writer = &workers[WRITER].mailbox;
+    start_worker(&workers[WRITER], store, "writer", writer_run);
+    start_worker(&workers[REPAIRER], store, "repair", repair_run);
+    for (unsigned i = 0; i < store->loops; i++) {
+        start_worker(&workers[FIRST_LOOP + i], store, "loop", loop_run);
+    }
+}
+
+/* The writer stops last, because the others wait for their changes. */
+static void stop_workers(struct store *store, struct worker workers[WORKERS_MAX]) {
+    const unsigned count = FIRST_LOOP + store->loops;
+    store->is_stopping = true;
+    for (unsigned i = REPAIRER; i < count; i++) {
+        pthread_join(workers[i].thread, NULL);
+    }
+    store->is_closing = true;
+    pthread_join(workers[WRITER].thread, NULL);
+    for (unsigned i = 0; i < count; i++) {
+        mailbox_close(&workers[i].mailbox);
     }
 }
 
@@ -113,7 +151,7 @@ static struct henge_node *open_node(const struct henge_config *config,
 
 /* Serves until a signal arrives, which the mover also sends when the member has to leave. */
 static void serve(struct store *store, const sigset_t *signals) {
-    struct worker workers[THREADS];
+    struct worker workers[WORKERS_MAX];
     int received;
     store->transfers = mover_create_transfers(store);
     if (store->transfers == NULL) {
@@ -127,10 +165,7 @@ static void serve(struct store *store, const sigset_t *signals) {
         henge_node_prepare_restart(store->node, STOP_TIMEOUT_MS) != HENGE_OK) {
         warnx("stopping, although requests may still arrive");
     }
-    store->is_stopping = true;
-    for (size_t i = 0; i < THREADS; i++) {
-        pthread_join(workers[i].thread, NULL);
-    }
+    stop_workers(store, workers);
 }
 
 int main(int argc, char **argv) {
@@ -149,16 +184,21 @@ int main(int argc, char **argv) {
     const struct henge_log log = {
         .size_bytes = sizeof(log), .level = HENGE_LOG_INFO, .write = henge_log_to_stderr};
     struct henge_config config;
-    struct store store = {.repair_interval_ms = repair_interval_ms(),
+    struct store store = {.loops = number_setting("STORE_LOOPS", default_loops(), LOOPS_MAX),
+                          .repair_interval_ms =
+                              1000 * number_setting("STORE_REPAIR_INTERVAL_S", REPAIR_INTERVAL_S,
+                                                    REPAIR_INTERVAL_S_MAX),
                           .token = client_token(),
                           .is_restored = is_restored};
     load_config(&config);
+    raise_descriptor_limit();
     store.node = open_node(&config, &log);
     disk_open(&store.disk, config.data_dir);
     struct henge_admin *admin = admin_open(&store, &config, &log);
 
     store.listener = http_listen(&address);
     serve(&store, &signals);
+    close(store.listener);
 
     admin_close(admin);
     if (store.transfers != NULL) {

@@ -1,8 +1,5 @@
-/* mover.c - moves data when the ring changes. henge decides what to fetch and what to delete
- * (henge/transfers.h), and this thread does it.
- *
- * Other members wait for this one's answers, so it polls the transfers after every page. */
-#include "rpc.h"
+/* mover.c - see mover.h. */
+#include "mover.h"
 
 #include <err.h>
 #include <signal.h>
@@ -11,16 +8,6 @@
 
 enum { RETRY_MS = 100 };
 enum { KEEP_MS = 5000 }; /* under the storage policy, a range rarely moves back */
-
-/* One attempt at a FETCH, which reads its sources one after the other. */
-struct fetch {
-    bool is_active;
-    struct henge_transfer_event event;
-    uint32_t source;        /* an index into event.sources */
-    struct pull pull;       /* from that source */
-    uint32_t complete_read; /* how many complete sources have been read */
-    bool has_missed_source;
-};
 
 struct henge_transfers *mover_create_transfers(const struct store *store) {
     const struct henge_transfers_options options = {.size_bytes = sizeof(options),
@@ -42,62 +29,11 @@ struct henge_transfers *mover_create_transfers(const struct store *store) {
     return transfers;
 }
 
+/* --- Events --- */
+
 static struct span span_of(const struct henge_transfer_event *event) {
     return (struct span){event->after + 1, event->until};
 }
-
-/* --- Fetching --- */
-
-static void start_source(struct fetch *fetch, uint32_t source) {
-    const struct henge_transfer_event *event = &fetch->event;
-    fetch->source = source;
-    if (source < event->sources_count) {
-        fetch->pull = (struct pull){.slot = event->sources[source],
-                                    .request = {.kind = FETCH, .span = span_of(event)},
-                                    .is_complete = source < event->sources_complete};
-    }
-}
-
-static void start_fetch(struct fetch *fetch, const struct henge_transfer_event *event) {
-    *fetch = (struct fetch){
-        .is_active = true, .event = *event, .has_missed_source = event->sources_down > 0};
-    start_source(fetch, 0);
-}
-
-static void fetch_page(struct worker *worker, struct fetch *fetch) {
-    const struct henge_view *view;
-    henge_reader_begin(worker->reader, &view);
-    fetch->pull.request.rings = henge_view_rings_fingerprint(view, NULL);
-    henge_reader_end(worker->reader);
-
-    const enum pull_result result = rpc_pull_page(worker, &fetch->pull);
-    if (result != PULL_MORE) {
-        fetch->complete_read += result == PULL_DONE && fetch->pull.is_complete;
-        fetch->has_missed_source |= result == PULL_FAILED;
-        start_source(fetch, fetch->source + 1);
-    }
-}
-
-/* A write is on two of three owners, so it takes two complete copies to find all writes, or else
- * every copy that exists. */
-static void continue_fetch(struct worker *worker, struct fetch *fetch) {
-    struct henge_transfers *transfers = worker->store->transfers;
-    const bool has_quorum = fetch->complete_read >= fetch->event.sources_needed;
-    if (!has_quorum && fetch->source < fetch->event.sources_count) {
-        fetch_page(worker, fetch);
-    } else if (has_quorum || !fetch->has_missed_source) {
-        fetch->is_active = henge_transfers_arrived(transfers, fetch->event.id) == HENGE_NO_MEMORY;
-    } else {
-        struct henge_transfer_event event;
-        rpc_sleep(worker, RETRY_MS);
-        fetch->is_active = false;
-        if (henge_transfers_find(transfers, fetch->event.id, &event) == HENGE_OK) {
-            start_fetch(fetch, &event);
-        }
-    }
-}
-
-/* --- Events --- */
 
 static void stop_member(struct store *store, enum ending ending) {
     store->ending = ending;
@@ -105,18 +41,42 @@ static void stop_member(struct store *store, enum ending ending) {
     kill(getpid(), SIGTERM); /* wakes the main thread */
 }
 
-/* A DELETE must spare the writes that are accepted after it was taken. So events are taken inside
- * a transaction, for which those writes wait. */
-static void take_events(struct store *store, struct fetch *fetch) {
+uint64_t mover_poll(struct mover *mover) {
+    struct store *store = mover->worker->store;
+    uint64_t due_ns;
+    const enum henge_status status =
+        henge_transfers_poll(store->transfers, monotonic_ns(), &due_ns);
+    if (status != HENGE_OK) {
+        errx(EXIT_FAILURE, "cannot poll the transfers: %s", henge_status_text(status));
+    }
+    if (henge_transfers_get_state(store->transfers) == HENGE_TRANSFERS_REFUSED) {
+        stop_member(store, DISK_REFUSED);
+    }
+    return due_ns;
+}
+
+/* A page that arrives late could land after a DELETE, so it must be ignored. */
+static void cancel_fetch(struct mover *mover) {
+    if (mover->stage == AWAITS_PAGE) {
+        rpc_close(mover->round);
+    }
+    mover->stage = NO_FETCH;
+}
+
+void mover_take_events(struct mover *mover, MDB_txn *txn) {
+    struct store *store = mover->worker->store;
     struct henge_transfer_event event;
-    MDB_txn *txn = disk_begin(&store->disk);
     while (henge_transfers_next(store->transfers, &event) == HENGE_OK) {
         switch (event.type) {
         case HENGE_TRANSFER_FETCH:
-            start_fetch(fetch, &event);
+            henge_fetch_begin(&mover->fetch, &event);
+            mover->stage = NEEDS_SOURCE;
+            mover->retry_ns = 0;
             break;
         case HENGE_TRANSFER_CANCELLED:
-            fetch->is_active &= fetch->event.id != event.id;
+            if (event.id == mover->fetch.event.id) {
+                cancel_fetch(mover);
+            }
             break;
         case HENGE_TRANSFER_DELETE:
             disk_erase_span(&store->disk, txn, span_of(&event));
@@ -126,33 +86,87 @@ static void take_events(struct store *store, struct fetch *fetch) {
             break;
         }
     }
-    disk_commit(txn);
 }
 
-void mover_run(struct worker *worker) {
-    struct store *store = worker->store;
-    struct fetch fetch = {0};
-    while (!store->is_stopping) {
-        uint64_t due_ns;
-        const enum henge_status status =
-            henge_transfers_poll(store->transfers, monotonic_ns(), &due_ns);
-        if (status != HENGE_OK) {
-            errx(EXIT_FAILURE, "cannot poll the transfers: %s", henge_status_text(status));
-        }
-        take_events(store, &fetch);
-        const enum henge_transfers_state state = henge_transfers_get_state(store->transfers);
-        if (state == HENGE_TRANSFERS_REFUSED) {
-            stop_member(store, DISK_REFUSED);
-        }
-        if (!store->has_been_complete && state == HENGE_TRANSFERS_COMPLETE &&
-            henge_transfers_sees_majority(store->transfers)) {
-            disk_mark_used(&store->disk);
-            store->has_been_complete = true;
-        }
-        if (fetch.is_active) {
-            continue_fetch(worker, &fetch);
-        } else {
-            rpc_idle(worker, henge_transfers_fd(store->transfers), due_ns);
+/* --- Fetching --- */
+
+static void merge_page(struct mover *mover, MDB_txn *txn, const struct response *response) {
+    struct store *store = mover->worker->store;
+    store->copied_records += disk_merge(&store->disk, txn, response->records);
+    mover->is_complete &= response->reply.is_complete != 0;
+    if (pull_advance(&mover->pull, &response->reply)) {
+        mover->stage = NEEDS_PAGE;
+    } else {
+        henge_fetch_source_read(&mover->fetch, mover->is_complete);
+    }
+}
+
+void mover_take_page(struct mover *mover, MDB_txn *txn) {
+    struct henge_message_event event;
+    struct response response;
+    while (henge_messenger_next(mover->worker->messenger, &event) == HENGE_OK) {
+        if (event.type == HENGE_REQUEST_ENDED && rpc_receive(&event, &response) != NULL) {
+            rpc_close(mover->round);
+            mover->stage = NEEDS_SOURCE;
+            if (response.has_reply) {
+                merge_page(mover, txn, &response);
+            }
         }
     }
+}
+
+/* All pages are durable by now, so henge may report the arrival if it has had enough sources. */
+static void choose_source(struct mover *mover) {
+    struct pull pull = {.request = {.kind = FETCH, .span = span_of(&mover->fetch.event)}};
+    switch (henge_fetch_next(&mover->fetch, mover->worker->store->transfers, &pull.slot)) {
+    case HENGE_OK:
+        mover->pull = pull;
+        mover->is_complete = true;
+        mover->stage = NEEDS_PAGE;
+        break;
+    case HENGE_BUSY:
+        mover->retry_ns = monotonic_ns() + RETRY_MS * NS_PER_MS;
+        break;
+    default: /* it has arrived, or has been cancelled */
+        mover->stage = NO_FETCH;
+    }
+}
+
+static void ask_for_page(struct mover *mover) {
+    struct worker *worker = mover->worker;
+    const struct henge_view *view;
+    henge_reader_begin(worker->reader, &view);
+    mover->pull.request.rings = henge_view_rings_fingerprint(view, NULL);
+    henge_reader_end(worker->reader);
+
+    mover->round = pull_ask(worker, &mover->pull);
+    mover->stage = AWAITS_PAGE;
+    if (mover->round->outstanding == 0) {
+        rpc_close(mover->round);
+        mover->stage = NEEDS_SOURCE;
+    }
+}
+
+static void mark_if_complete(struct store *store) {
+    if (!store->has_been_complete &&
+        henge_transfers_get_state(store->transfers) == HENGE_TRANSFERS_COMPLETE &&
+        henge_transfers_sees_majority(store->transfers)) {
+        disk_mark_used(&store->disk);
+        store->has_been_complete = true;
+    }
+}
+
+uint64_t mover_continue(struct mover *mover) {
+    mark_if_complete(mover->worker->store);
+    if (mover->stage == NO_FETCH || mover->worker->store->is_stopping) {
+        return NEVER;
+    }
+    if (mover->stage == NEEDS_SOURCE && monotonic_ns() >= mover->retry_ns) {
+        choose_source(mover);
+    }
+    if (mover->stage == NEEDS_PAGE) {
+        ask_for_page(mover);
+    }
+    /* Unless the fetch has paused, retry_ns has passed: an arrival calls for another poll. */
+    return mover->stage == AWAITS_PAGE ? NEVER : mover->retry_ns;
 }

@@ -34,13 +34,13 @@ find_programs() {
     fi
     PATH=$prefix/bin:$PATH
     libraries=$(dirname "$(find "$prefix"/lib* -maxdepth 3 -name henge-admin.pc -print -quit)")
-    flags=$(PKG_CONFIG_PATH=$libraries:${PKG_CONFIG_PATH:-} pkg-config --cflags --libs henge-admin lmdb) || return
+    flags=$(PKG_CONFIG_PATH=$libraries:${PKG_CONFIG_PATH:-} pkg-config --cflags --libs henge-admin lmdb libmicrohttpd) || return
     # shellcheck disable=SC2086 # several flags
     cc "$practice_source"/*.c $flags -Wl,-rpath,"$libraries/.." -pthread -o quorum-store
 }
 
 if ! find_programs || ! hash henge curl; then
-    echo "This needs curl, LMDB's headers (liblmdb-dev on Debian), and henge, either installed or built with the release preset." >&2
+    echo "This needs curl, the headers of LMDB and libmicrohttpd (liblmdb-dev and libmicrohttpd-dev on Debian), and henge, either installed or built with the release preset." >&2
     return 1
 fi
 

@@ -12,8 +12,6 @@
  * because other coordinators may already be using either. */
 #include "quorum.h"
 
-#include "rpc.h"
-
 #include <err.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -23,17 +21,13 @@ enum { OPERATION_TIMEOUT_MS = 5000, RETRY_MS = 20 };
 
 /* --- Counting replies --- */
 
-struct votes {
-    unsigned current, next;
-};
-
 /* An incomplete copy cannot vouch for the data, so it has no vote in the current ring. In the next
  * ring, it only has to confirm that this ring has not become current yet. */
-static void add_vote(struct votes *votes, const struct henge_owners *route, uint32_t slot,
-                     bool is_complete) {
+static void add_vote(struct votes *votes, const struct henge_owners *route,
+                     const struct response *response) {
     for (uint32_t i = 0; i < route->owners_count; i++) {
-        if (route->owners[i].endpoint.slot == slot) {
-            votes->current += is_complete;
+        if (route->owners[i].endpoint.slot == response->slot) {
+            votes->current += response->reply.is_complete != 0;
             votes->next += (route->owners[i].flags & HENGE_OWNER_LEAVING) == 0;
             return;
         }
@@ -45,100 +39,84 @@ static bool is_quorum(struct votes votes) {
     return votes.current >= QUORUM && votes.next >= QUORUM;
 }
 
-/* --- Steps --- */
-
-struct operation {
-    struct worker *worker;
-    uint64_t deadline_ns;
-    struct record record;      /* to find or to store */
-    struct buffer *space;      /* holds the record that was found */
-    bool is_on_quorum;         /* the record that was found */
-    struct henge_owners route; /* of the current round */
-};
-
-static struct operation start_operation(struct worker *worker, struct slice key,
-                                        struct buffer *space) {
-    return (struct operation){.worker = worker,
-                              .deadline_ns = monotonic_ns() + OPERATION_TIMEOUT_MS * NS_PER_MS,
-                              .record = {.key = key, .is_tombstone = true},
-                              .space = space};
+/* Keeps a copy of the newest record, and counts the owners that have it. */
+static void compare_versions(struct operation *operation, const struct response *response) {
+    struct slice records = response->records;
+    struct record found = {0};
+    record_take(&records, &found);
+    if (version_is_newer(found.version, operation->newest.version)) {
+        operation->space.size = 0;
+        buffer_append(&operation->space, response->records);
+        records = buffer_slice(&operation->space);
+        record_take(&records, &operation->newest);
+        operation->agreeing = (struct votes){0};
+    }
+    if (!version_is_newer(operation->newest.version, found.version)) {
+        add_vote(&operation->agreeing, &operation->route, response);
+    }
 }
 
+/* --- Rounds --- */
+
 /* Routes the key, which is wait-free, and sends the record to its owners. */
-static struct round ask_owners(struct operation *operation, enum request_kind kind,
-                               const struct record *record) {
-    struct worker *worker = operation->worker;
-    const uint64_t hash = record_hash(record);
+static void ask_owners(struct operation *operation) {
+    struct worker *worker = operation->coordinator->worker;
+    const uint64_t hash = record_hash(&operation->record);
     const struct henge_view *view;
     henge_reader_begin(worker->reader, &view);
-    const struct request request = {
-        .kind = kind, .rings = henge_view_rings_fingerprint(view, NULL), .span = {hash, hash}};
+    const struct request request = {.kind = operation->step,
+                                    .rings = henge_view_rings_fingerprint(view, NULL),
+                                    .span = {hash, hash}};
     if (henge_view_locate_all(view, hash, REPLICAS, &operation->route) != HENGE_OK) {
         operation->route = (struct henge_owners){0}; /* the ring is empty */
     }
     henge_reader_end(worker->reader);
 
+    const struct record key_only = {.key = operation->record.key};
     worker->scratch.size = 0;
-    record_append(&worker->scratch, record);
-    return rpc_ask_owners(worker, &operation->route, &request, buffer_slice(&worker->scratch));
+    record_append(&worker->scratch, operation->step == READ ? &key_only : &operation->record);
+    operation->replied = operation->agreeing = (struct votes){0};
+    operation->round = rpc_ask_owners(worker, operation, &operation->route, &request,
+                                      buffer_slice(&worker->scratch));
 }
 
-/* Copies the record, because a response does not outlive the next wait. */
-static void keep_record(struct operation *operation, struct slice encoded) {
-    operation->space->size = 0;
-    buffer_append(operation->space, encoded);
-    encoded = buffer_slice(operation->space);
-    record_take(&encoded, &operation->record);
-}
-
-static bool try_to_find(struct operation *operation) {
-    struct round round =
-        ask_owners(operation, READ, &(struct record){.key = operation->record.key});
-    struct response response;
-    struct votes replied = {0}, agreeing = {0};
-    while (!is_quorum(replied) && rpc_await(&round, &response)) {
-        struct slice records = response.records;
-        struct record found = {0};
-        record_take(&records, &found);
-        if (version_is_newer(found.version, operation->record.version)) {
-            keep_record(operation, response.records);
-            agreeing = (struct votes){0};
-        }
-        if (!version_is_newer(operation->record.version, found.version)) {
-            add_vote(&agreeing, &operation->route, response.slot, response.reply.is_complete);
-        }
-        add_vote(&replied, &operation->route, response.slot, response.reply.is_complete);
+/* Members reject each other's requests until they have seen the same ring change, so a round that
+ * ends without a quorum is repeated. */
+static void retry_if_failed(struct operation *operation) {
+    struct coordinator *coordinator = operation->coordinator;
+    if (operation->round->outstanding > 0) {
+        return;
     }
-    operation->is_on_quorum = is_quorum(agreeing);
-    return is_quorum(replied);
-}
-
-static bool try_to_store(struct operation *operation) {
-    struct round round = ask_owners(operation, WRITE, &operation->record);
-    struct response response;
-    struct votes stored = {0};
-    while (!is_quorum(stored) && rpc_await(&round, &response)) {
-        add_vote(&stored, &operation->route, response.slot, response.reply.is_complete);
+    rpc_close(operation->round);
+    if (coordinator->retries == NULL) {
+        coordinator->retry_ns = monotonic_ns() + RETRY_MS * NS_PER_MS;
     }
-    return is_quorum(stored);
+    operation->next_retry = coordinator->retries;
+    coordinator->retries = operation;
 }
 
-/* Members reject each other's requests until they have seen the same ring change, so a step is
- * retried. A minority gives up immediately, because the majority may have moved its keys. */
-static bool run_step(struct operation *operation, bool (*try_once)(struct operation *)) {
-    while (monotonic_ns() < operation->deadline_ns &&
-           henge_transfers_sees_majority(operation->worker->store->transfers)) {
-        if (try_once(operation)) {
-            return true;
-        }
-        if (!rpc_sleep(operation->worker, RETRY_MS)) {
-            break;
-        }
+/* A minority gives up immediately, because the majority may have moved its keys. */
+static void start_round(struct operation *operation) {
+    const struct store *store = operation->coordinator->worker->store;
+    if (!henge_transfers_sees_majority(store->transfers) ||
+        monotonic_ns() >= operation->deadline_ns) {
+        operation->finish(operation->context, false);
+        return;
     }
-    return false;
+    ask_owners(operation);
+    retry_if_failed(operation);
 }
 
-/* --- Operations --- */
+/* A member that is stopping completes only the operations that need no retry. */
+static void start_unless_stopping(struct operation *operation) {
+    if (operation->coordinator->worker->store->is_stopping) {
+        operation->finish(operation->context, false);
+    } else {
+        start_round(operation);
+    }
+}
+
+/* --- Steps --- */
 
 /* The clock matters only once a key's tombstone has been dropped: the key's next version must
  * still exceed that tombstone, in case some owner has kept it. */
@@ -153,21 +131,63 @@ static struct version version_after(struct version latest) {
     return version;
 }
 
-bool quorum_read(struct worker *worker, struct record *record, struct buffer *space) {
-    struct operation operation = start_operation(worker, record->key, space);
-    /* Without the second step, a later read could miss a version that this one has returned. */
-    const bool is_done = run_step(&operation, try_to_find) &&
-                         (operation.is_on_quorum || run_step(&operation, try_to_store));
-    *record = operation.record;
-    return is_done;
+static void start_second_step(struct operation *operation) {
+    if (operation->is_write) {
+        operation->record.version = version_after(operation->newest.version);
+    } else {
+        operation->record = operation->newest;
+    }
+    /* Any other read needs this step, or a later one could miss the version that it returns. */
+    if (!operation->is_write && is_quorum(operation->agreeing)) {
+        operation->finish(operation->context, true);
+        return;
+    }
+    operation->step = WRITE;
+    start_round(operation);
 }
 
-bool quorum_write(struct worker *worker, struct record record) {
-    struct buffer space = {0};
-    struct operation operation = start_operation(worker, record.key, &space);
-    const bool has_version = run_step(&operation, try_to_find);
-    record.version = version_after(operation.record.version);
-    operation.record = record;
-    free(space.bytes);
-    return has_version && run_step(&operation, try_to_store);
+void quorum_start(struct coordinator *coordinator, struct operation *operation) {
+    operation->coordinator = coordinator;
+    operation->deadline_ns = monotonic_ns() + OPERATION_TIMEOUT_MS * NS_PER_MS;
+    operation->step = READ;
+    operation->newest = (struct record){.key = operation->record.key, .is_tombstone = true};
+    start_unless_stopping(operation);
+}
+
+void quorum_receive(const struct henge_message_event *event) {
+    struct response response;
+    struct operation *operation = rpc_receive(event, &response);
+    if (operation == NULL) {
+        return; /* its step has already had a quorum */
+    }
+    if (response.has_reply) {
+        add_vote(&operation->replied, &operation->route, &response);
+    }
+    if (response.has_reply && operation->step == READ) {
+        compare_versions(operation, &response);
+    }
+    if (!is_quorum(operation->replied)) {
+        retry_if_failed(operation);
+        return;
+    }
+    rpc_close(operation->round);
+    if (operation->step == READ) {
+        start_second_step(operation);
+    } else {
+        operation->finish(operation->context, true);
+    }
+}
+
+void quorum_retry(struct coordinator *coordinator) {
+    if (coordinator->retries == NULL || monotonic_ns() < coordinator->retry_ns) {
+        return;
+    }
+    struct operation *next = coordinator->retries;
+    coordinator->retries = NULL;
+    coordinator->retry_ns = NEVER;
+    while (next != NULL) {
+        struct operation *operation = next;
+        next = operation->next_retry;
+        start_unless_stopping(operation);
+    }
 }

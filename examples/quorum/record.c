@@ -14,17 +14,25 @@ struct record_header {
     uint16_t is_tombstone;
 };
 
+static void *reallocate(void *old, size_t size) {
+    void *bytes = realloc(old, size);
+    if (bytes == NULL) {
+        errx(EXIT_FAILURE, "out of memory");
+    }
+    return bytes;
+}
+
+void *allocate(size_t size) {
+    return reallocate(NULL, size);
+}
+
 void buffer_append(struct buffer *buffer, struct slice slice) {
     if (slice.size == 0) {
         return;
     }
     if (buffer->size + slice.size > buffer->capacity) {
         buffer->capacity = 2 * (buffer->size + slice.size);
-        char *bytes = realloc(buffer->bytes, buffer->capacity);
-        if (bytes == NULL) {
-            errx(EXIT_FAILURE, "out of memory");
-        }
-        buffer->bytes = bytes;
+        buffer->bytes = reallocate(buffer->bytes, buffer->capacity);
     }
     memcpy(buffer->bytes + buffer->size, slice.bytes, slice.size);
     buffer->size += slice.size;

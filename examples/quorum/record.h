@@ -36,6 +36,9 @@ struct record {
     struct slice key, value;
 };
 
+/* Like malloc, but exits the process if there is no memory, as do the buffers. */
+void *allocate(size_t size);
+
 void buffer_append(struct buffer *buffer, struct slice slice);
 struct slice buffer_slice(const struct buffer *buffer);
 

@@ -2,7 +2,7 @@
  *
  * henge repairs what follows from membership changes, but an owner can also miss a write because
  * one request timed out. So each member periodically compares its pages with those of the other
- * owners.
+ * owners. That is not urgent, so this thread simply waits for each reply and each commit.
  *
  * A tombstone must stay for as long as an older version of its key exists anywhere, or that version
  * would come back. The first owner of the key therefore checks all places where one could be:
@@ -22,14 +22,65 @@ struct purge {
     struct buffer tombstones;
 };
 
+/* --- Waiting --- */
+
+/* Returns false, and closes the round, once no more replies can come. */
+static bool await_reply(struct round *round, struct response *response_out) {
+    struct worker *worker = round->worker;
+    struct henge_message_event event;
+    while (round->outstanding > 0) {
+        if (henge_messenger_next(worker->messenger, &event) != HENGE_OK) {
+            rpc_wait(worker, -1, NEVER);
+        } else if (event.type == HENGE_REQUEST_ENDED) {
+            rpc_receive(&event, response_out);
+            if (response_out->has_reply) {
+                return true;
+            }
+        }
+    }
+    rpc_close(round);
+    return false;
+}
+
+/* Between rounds, the only event is HENGE_MESSAGE_WRITABLE, which is of no interest. */
+static void idle(struct worker *worker, uint64_t deadline_ns) {
+    struct henge_message_event event;
+    if (henge_messenger_next(worker->messenger, &event) != HENGE_OK) {
+        rpc_wait(worker, -1, deadline_ns);
+    }
+}
+
+/* Returns false as soon as the member is stopping. */
+static bool await_next_pass(struct worker *worker) {
+    const uint64_t deadline_ns = monotonic_ns() + worker->store->repair_interval_ms * NS_PER_MS;
+    while (!worker->store->is_stopping && monotonic_ns() < deadline_ns) {
+        idle(worker, deadline_ns);
+    }
+    return !worker->store->is_stopping;
+}
+
+static void merge(struct worker *worker, const struct henge_view *view, struct slice records) {
+    struct changes changes = {0};
+    changes_add(&changes, change_create(MERGE, records, view, &worker->mailbox));
+    mailbox_post(worker->store->writer, &changes);
+    while (changes.first == NULL) {
+        idle(worker, NEVER);
+        mailbox_collect(&worker->mailbox, &changes);
+    }
+    worker->store->copied_records += changes.first->stored;
+    free(changes.first);
+}
+
+/* --- Tombstones --- */
+
 /* Returns whether every owner has executed the request. */
 static bool send_to_all(struct worker *worker, struct purge *purge, enum request_kind kind) {
     purge->request.kind = kind;
-    struct round round =
-        rpc_ask_owners(worker, &purge->route, &purge->request, buffer_slice(&purge->tombstones));
+    struct round *round = rpc_ask_owners(worker, purge, &purge->route, &purge->request,
+                                         buffer_slice(&purge->tombstones));
     struct response response;
     uint32_t replies = 0;
-    while (rpc_await(&round, &response)) {
+    while (await_reply(round, &response)) {
         replies++;
     }
     return replies == purge->route.owners_count + purge->route.pending_count;
@@ -44,14 +95,11 @@ static void confirm_tombstones(struct worker *worker, struct purge purge, struct
             record_append(&purge.tombstones, &record);
         }
     }
-    struct purge *entry = NULL;
-    if (purge.tombstones.size > 0 && send_to_all(worker, &purge, WRITE)) {
-        entry = malloc(sizeof(*entry));
-    }
-    if (entry == NULL) {
+    if (purge.tombstones.size == 0 || !send_to_all(worker, &purge, WRITE)) {
         free(purge.tombstones.bytes); /* the next pass tries again */
         return;
     }
+    struct purge *entry = allocate(sizeof(*entry));
     *entry = purge;
     entry->next = *list;
     *list = entry;
@@ -80,16 +128,30 @@ static void purge_tombstones(struct worker *worker, struct purge *list) {
     }
 }
 
-static void pull_from_owners(struct worker *worker, const struct henge_owners *route, uint32_t self,
-                             const struct request *page) {
+/* --- Comparing copies --- */
+
+static void pull_from(struct worker *worker, const struct henge_view *view, struct pull pull) {
+    for (bool has_more = true; has_more;) {
+        struct round *round = pull_ask(worker, &pull);
+        struct response response;
+        has_more = false;
+        while (await_reply(round, &response)) {
+            if (response.records.size > 0) {
+                merge(worker, view, response.records);
+            }
+            has_more = pull_advance(&pull, &response.reply);
+        }
+    }
+}
+
+static void pull_from_owners(struct worker *worker, const struct henge_view *view,
+                             const struct henge_owners *route, const struct request *page) {
     for (uint32_t i = 0; i < route->owners_count; i++) {
         const struct henge_owner owner = route->owners[i];
         const bool is_reachable =
             (owner.flags & (HENGE_OWNER_UP | HENGE_OWNER_UNREACHABLE)) == HENGE_OWNER_UP;
-        struct pull pull = {.slot = owner.endpoint.slot, .request = *page};
-        bool has_more = owner.endpoint.slot != self && is_reachable;
-        while (has_more) {
-            has_more = rpc_pull_page(worker, &pull) == PULL_MORE;
+        if (is_reachable && owner.endpoint.slot != henge_view_self(view)) {
+            pull_from(worker, view, (struct pull){.slot = owner.endpoint.slot, .request = *page});
         }
     }
 }
@@ -124,22 +186,21 @@ static uint64_t repair_page(struct worker *worker, uint64_t first, struct purge 
         henge_reader_end(worker->reader);
         return page.span.last;
     }
-    const uint32_t self = henge_view_self(view);
-    henge_view_pin(view); /* a repair is a write: see replica.c */
+    henge_view_pin(view); /* a repair is a write: see change_create */
     henge_reader_end(worker->reader);
 
-    page.span.last = disk_read_page(&store->disk, page.span, &worker->scratch);
-    if (route.owners[0].endpoint.slot == self) {
+    page.span.last = disk_read_page(&worker->disk, page.span, &worker->scratch);
+    if (route.owners[0].endpoint.slot == henge_view_self(view)) {
         confirm_tombstones(worker, (struct purge){.route = route, .request = page}, purges);
     }
-    pull_from_owners(worker, &route, self, &page);
+    pull_from_owners(worker, view, &route, &page);
     henge_view_unpin(view);
     return page.span.last;
 }
 
 void repair_run(struct worker *worker) {
     struct purge *purges = NULL;
-    while (rpc_sleep(worker, worker->store->repair_interval_ms)) {
+    while (await_next_pass(worker)) {
         purge_tombstones(worker, purges);
         purges = NULL;
         uint64_t first = 0;

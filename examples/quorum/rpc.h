@@ -1,15 +1,14 @@
-/* rpc.h - the requests that members send to each other, and blocking calls to make them.
+/* rpc.h - the requests that members send to each other.
  *
- * A worker sends requests in rounds, and may start the next round before all responses have
- * arrived. The late requests are still delivered, but their responses are ignored. */
+ * A thread sends requests in rounds, and may close a round before all responses have arrived. The
+ * late requests are still delivered, but their responses are ignored. Only rpc_wait blocks. */
 #ifndef EXAMPLES_QUORUM_RPC_H
 #define EXAMPLES_QUORUM_RPC_H
 
 #include "store.h"
 
-enum { TICK_MS = 100 }; /* an idle thread checks is_stopping this often */
-
 #define NS_PER_MS UINT64_C(1000000)
+#define NEVER UINT64_MAX
 
 enum request_kind {
     READ,   /* return the record with the key of the one that follows */
@@ -33,36 +32,36 @@ struct reply {
     uint64_t last;        /* FETCH, REPAIR: the last hash that the page covers */
 };
 
+/* What has become of one request. */
 struct response {
-    uint32_t slot; /* of the member that has replied */
+    uint32_t slot;  /* of the member that was asked */
+    bool has_reply; /* it has not rejected the request, failed or timed out */
     struct reply reply;
-    struct slice records; /* valid until the worker next waits */
+    struct slice records; /* valid until the messenger's next event or wait */
 };
 
 struct round {
     struct worker *worker;
-    unsigned outstanding;
+    void *waiter;         /* the caller's state; NULL once the round is closed */
+    unsigned outstanding; /* responses. It starts at 0 if no request could be sent. */
 };
 
 uint64_t monotonic_ns(void);
 
-/* Starts a round with a request to one member, which may be this one. */
-struct round rpc_ask(struct worker *worker, uint32_t slot, const struct request *request);
+/* Starts a round with a request to every owner and pending owner, which may include this member. */
+struct round *rpc_ask_owners(struct worker *worker, void *waiter, const struct henge_owners *route,
+                             const struct request *request, struct slice records);
 
-/* Starts a round with a request to every owner and pending owner of a route. */
-struct round rpc_ask_owners(struct worker *worker, const struct henge_owners *route,
-                            const struct request *request, struct slice records);
+/* Handles a HENGE_REQUEST_ENDED. Returns the waiter of its round, or NULL if that is closed. */
+void *rpc_receive(const struct henge_message_event *event, struct response *response_out);
 
-/* Waits for the next member to reply. Returns false once all of the others have rejected the
- * request, failed or timed out. */
-bool rpc_await(struct round *round, struct response *response_out);
+/* Every round must be closed. It is freed when its last response has arrived. */
+void rpc_close(struct round *round);
 
-/* Waits between rounds, at most until `fd` is readable (-1 for none) or until deadline_ns, while
- * the messenger delivers late requests. It returns within TICK_MS, so call it in a loop. */
-void rpc_idle(struct worker *worker, int fd, uint64_t deadline_ns);
-
-/* Waits between rounds for the whole time. Returns false as soon as the store is stopping. */
-bool rpc_sleep(struct worker *worker, unsigned duration_ms);
+/* Sends what has been queued. Then sleeps until the messenger has events, the mailbox has changes,
+ * `fd` is readable (-1 for none) or deadline_ns has come. It may return earlier, so that the caller
+ * notices when the member stops. */
+void rpc_wait(struct worker *worker, int fd, uint64_t deadline_ns);
 
 /* Splits a message into its header and its records. Returns false if it is too short. */
 bool rpc_parse(const struct henge_message_event *event, void *header_out, size_t header_size,
@@ -72,12 +71,12 @@ bool rpc_parse(const struct henge_message_event *event, void *header_out, size_t
 struct pull {
     uint32_t slot;
     struct request request; /* its span is what remains to be copied */
-    bool is_complete;       /* cleared by a page that comes from an incomplete copy */
 };
 
-enum pull_result { PULL_FAILED, PULL_MORE, PULL_DONE };
+/* Starts a round that asks for the next page. Its waiter is the pull. */
+struct round *pull_ask(struct worker *worker, struct pull *pull);
 
-/* Merges the next page. */
-enum pull_result rpc_pull_page(struct worker *worker, struct pull *pull);
+/* Advances past the page of a reply. Returns false if that was the last one. */
+bool pull_advance(struct pull *pull, const struct reply *reply);
 
 #endif

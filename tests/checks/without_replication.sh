@@ -57,7 +57,7 @@ END
 for source in "$top"/examples/{embed,watch}.c logs.c; do
     expect 0 "" cc "$source" "${flags[@]}" -Wl,-rpath,"$PWD/prefix/lib" -o "$(basename "$source" .c)"
 done
-expect 0 "" cc -DWITHOUT_ADMIN "$top"/examples/quorum/*.c "${flags[@]}" -llmdb -pthread -o quorum-store
+expect 0 "" cc -DWITHOUT_ADMIN "$top"/examples/quorum/*.c "${flags[@]}" -llmdb -lmicrohttpd -pthread -o quorum-store
 
 for store in none "file://$PWD/topology"; do
     expect 1 "topology.store: henge was built without" env HENGE_TOPOLOGY_STORE="$store" ./embed

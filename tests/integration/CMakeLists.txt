@@ -257,11 +257,23 @@ if(TARGET example_replica)
         ARGUMENTS $<TARGET_FILE:example_replica>)
     add_dependencies(integration_tests example_replica)
     henge_waits(5 replica_example)
+endif()
+
+if(TARGET example_quorum)
+    add_dependencies(integration_tests example_quorum)
     henge_integration_test(quorum_example TIER ci SANITIZED long TIMEOUT 900 SCRIPT quorum/maintenance.py
         ARGUMENTS $<TARGET_FILE:example_quorum>)
     henge_integration_test(quorum_example_long TIER long TIMEOUT 1800 SCRIPT quorum/maintenance.py
         ARGUMENTS $<TARGET_FILE:example_quorum> --long)
+    foreach(loops 1 4) # quorum_example has members of both kinds
+        henge_integration_test(quorum_example_loops_${loops} TIER long TIMEOUT 900 SCRIPT quorum/maintenance.py
+            ARGUMENTS $<TARGET_FILE:example_quorum>)
+        set_property(TEST quorum_example_loops_${loops} APPEND PROPERTY ENVIRONMENT STORE_LOOPS=${loops})
+    endforeach()
+    henge_integration_test(quorum_concurrency TIER ci SCRIPT quorum/concurrency.py
+        ARGUMENTS $<TARGET_FILE:example_quorum> $<$<TARGET_EXISTS:hangs>:$<TARGET_FILE:hangs>>)
     henge_waits(40 quorum_example)
+    henge_waits(15 quorum_concurrency)
 endif()
 
 foreach(engine kv rocks)

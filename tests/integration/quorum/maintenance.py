@@ -16,7 +16,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from harness.namespaces import enter_bridged_network, heal, partition  # noqa: E402
 from harness.process import logs_on_failure  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from harness.waiting import PATIENCE_S, until  # noqa: E402
 from clients import PORT, Client, Clients, request  # noqa: E402
 from members import Member, settle  # noqa: E402
 
@@ -174,21 +174,28 @@ def check_lost_majority(members):
 
 
 def check_bad_requests(host):
-    def status_of(text):
-        with socket.create_connection((host, PORT)) as client:
+    def status_of(text, is_cut_short=False):
+        """Returns None if the server only closes the connection."""
+        with socket.create_connection((host, PORT), PATIENCE_S) as client:
             client.sendall(text)
-            client.shutdown(socket.SHUT_WR)
-            return int(client.makefile("rb").readline().split()[1])
+            if is_cut_short:
+                client.shutdown(socket.SHUT_WR)
+            line = client.makefile("rb").readline()
+            return int(line.split()[1]) if line else None
 
     key, value = "k" * 255, bytes(range(256)) * 256
     until(lambda: request(host, "PUT", key, value)[0] != 200 and "cannot write the largest record")
     put = f"PUT /{key} HTTP/1.1\r\n".encode()
-    for text in (b"\r\n", b"GET /\r\n\r\n", b"GET / HTTP/1.1\r\n\r\n", put, b"\0" * 100 + b"\n",
-                 f"GET /{key}k HTTP/1.1\r\n\r\n".encode(), put + b"Content-Length: 65537\r\n\r\n",
-                 put + b"Content-Length: -1\r\n\r\n", put + b"Content-Length: 1x\r\n\r\na",
-                 put + b"Content-Length: 5\r\n\r\nabc", put + b"\r\n",
-                 put + b"Transfer-Encoding: chunked\r\n\r\n"):
+    for text in (b"GET / HTTP/1.1\r\n\r\n", b"GET key HTTP/1.1\r\n\r\n",
+                 b"GET /a b HTTP/1.1\r\n\r\n", f"GET /{key}k HTTP/1.1\r\n\r\n".encode(),
+                 put + b"Content-Length: 65537\r\n\r\n", put + b"Content-Length: -1\r\n\r\n",
+                 put + b"Content-Length: 1x\r\n\r\na", put + b"\r\n",
+                 put + b"Transfer-Encoding: chunked\r\n\r\n",
+                 put + b"Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n"):
         assert status_of(text) == 400, text
+    for text in (b"\r\n", b"GET /\r\n\r\n", put, b"\0" * 100 + b"\n",
+                 put + b"Content-Length: 5\r\n\r\nabc"):
+        assert status_of(text, is_cut_short=True) in (400, None), text
     assert status_of(b"POST /key HTTP/1.1\r\n\r\n") == 501
     until(lambda: request(host, "GET", key) != (200, value) and "the largest record has changed")
     until(lambda: request(host, "DELETE", key)[0] != 200 and "cannot delete it")

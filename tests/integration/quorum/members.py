@@ -16,11 +16,14 @@ SETTINGS = {"JOIN": "10.0.0.1:7946,10.0.0.2:7946,10.0.0.3:7946", "INSECURE": "ye
 
 
 class Member(Process):
+    """Members have 4 and 1 event loops in turn, unless STORE_LOOPS is set."""
     numbers = itertools.count(1)
 
     def __init__(self, program, **settings):
         number = next(self.numbers)
         self.program, self.settings = program, SETTINGS | settings
+        self.variables = {"STORE_REPAIR_INTERVAL_S": "3",
+                          "STORE_LOOPS": os.environ.get("STORE_LOOPS", "4" if number % 2 else "1")}
         super().__init__(f"n{number}", f"n{number}.log", f"10.0.0.{number}")
 
     def start(self, *flags):
@@ -28,7 +31,7 @@ class Member(Process):
             "NAME": self.name, "BIND": f"{self.host}:7946", "DATA_DIR": self.name,
             "CONTROL": f"{self.name}.sock", "HTTP": f"{self.host}:{ADMIN_PORT}"}
         self.launch([self.program, *flags, f"{self.host}:{PORT}"],
-                    env=os.environ | henge_variables(settings) | {"STORE_REPAIR_INTERVAL_S": "3"})
+                    env=os.environ | henge_variables(settings) | self.variables)
 
     def henge(self, *words):
         return henge("-s", f"{self.name}.sock", *words)
