@@ -1,0 +1,72 @@
+/* bench/cluster/command/help.c - see help.h. */
+#include "bench/cluster/command/help.h"
+#include <stdio.h>
+
+static const char help[] =
+    "usage: henge bench cluster [OPTIONS]\n\n"
+    "Runs N complete nodes over loopback, in this process or in one process each, and measures\n"
+    "their resource usage and how quickly they detect changes. The results are explained in\n"
+    "docs/benchmarking/README.md.\n\n"
+    "  --nodes N        number of nodes, 2..10000 (100)\n"
+    "  --processes      run each node as a henged process, at most 1000; cannot be combined\n"
+    "                   with --runtimes or --no-readers\n"
+    "  --bind NETWORK   listen on this host's IPv4 address on an interface or in a subnet,\n"
+    "                   such as eth0 or 10.0.0.0/24 (loopback). Under MPICH's mpirun, the\n"
+    "                   nodes are divided among the ranks, which may be on different hosts\n"
+    "  --port P         with --bind, node i listens on port P + i (20000)\n"
+    "  --threads N      threads per runtime, 1..3 (3)\n"
+    "  --runtimes R     runtimes to spread the nodes over, 1..64 (1; with 500 nodes or more\n"
+    "                   and no --threads, one single-threaded runtime per CPU; more if\n"
+    "                   their file descriptors would exceed the limit, and one for the seed\n"
+    "                   if they have over 2500 nodes each)\n"
+    "  --clock CLOCK    real (the default); slowed, which waits while the CPUs are saturated;\n"
+    "                   or slowed-bootstrap, which continues in real time after the bootstrap\n"
+    "  --phases LIST    any of idle,single,update,crash,join,restart,kill,churn,hint,\n"
+    "                   flood (all; a cluster that outgrows the default members_max omits\n"
+    "                   restart, kill and flood, which need many more CPUs)\n"
+    "  --scenario NAME  run a scenario of the simulator instead of the phases: a file, or a\n"
+    "                   name from henge sim --list. It also sets the default for --nodes\n"
+    "  --var NAME=VALUE override a variable of the scenario\n"
+    "  --seed S         seed for the scenario's random choices of hosts (the scenario's)\n"
+    "  --outside N      wait until N of your own processes have joined, 0..1000 (0), and then\n"
+    "                   start the scenario\n"
+    "  --outside-dir D  directory in which to write their settings and key (henge-bench)\n"
+    "  --idle S         duration of the idle phase, and of each part of the flood phase, in\n"
+    "                   seconds, 1..86400 (30)\n"
+    "  --updates N      updates in the update phase, 1..1000 (10)\n"
+    "  --crashes N      crashes in the crash and hint phases, 1..16 (3)\n"
+    "  --changes N      joins and leaves in the join phase, 1..16 (3)\n"
+    "  --restart-s S    restart all nodes within S seconds (60)\n"
+    "  --churn R        joins and leaves per second in the churn phase (0: no churn)\n"
+    "  --duration S     duration of the churn phase in seconds, 1..86400 (60)\n"
+    "  --loss P         percentage of IP packets to drop, 0..50 (0)\n"
+    "  --busy N         CPU-bound processes to run after the bootstrap, 0..256 (0)\n"
+    "  --limit S        timeout of each wait in seconds, 1..86400 (120; more with over\n"
+    "                   4000 nodes)\n"
+    "  --no-readers     create no readers, so that nodes build no views or rings\n"
+    "  --set KEY=VALUE  apply any setting except name, bind and join to all nodes\n"
+    "  --help           show this help\n";
+
+static const char results_help[] =
+    "\nExperiments:\n"
+    "  --sweep NAME=A,B run once for each value of an option (no,yes for a switch), a setting\n"
+    "                   or a scenario variable; several sweeps run every combination\n"
+    "  --repeat N       run everything N times, 1..1000 (1); scenarios get consecutive seeds\n"
+    "  --simulate       run the scenario in the simulator instead of on real nodes\n"
+    "  --dry-run        only check the options, and that the nodes fit on this machine\n"
+    "  --read FILE...   merge and show saved results, without running anything\n"
+    "  --compare A B    compare two files of saved results\n"
+    "\nOutput:\n"
+    "  --json           print one JSON object instead of the report\n"
+    "  --output FILE    save that JSON object\n"
+    "  --csv FILE       save every result with its settings, one per line\n"
+    "  --html FILE      write a page with scaling curves, distributions and timelines\n"
+    "  --svg FILE       write one chart: a run's timeline, or a sweep's first metric\n"
+    "  --metric TEXT    in reports and charts, show the results with TEXT in their names\n"
+    "                   or, failing that, their labels (the main results)\n"
+    "  --all            show every result; the same as --metric all\n";
+
+void help_print(void) {
+    fputs(help, stdout);
+    fputs(results_help, stdout);
+}
