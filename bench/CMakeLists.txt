@@ -116,7 +116,7 @@ add_executable(bench_cluster
     cluster/command/help.c cluster/command/node_settings.c
     cluster/command/options.c cluster/phases.c cluster/processes.c cluster/single.c cluster/spread.c
     cluster/routers.c cluster/rows.c cluster/saturation.c cluster/suspension.c cluster/watch.c
-    cluster/results/drawn.c cluster/results/printable.c
+    cluster/results/drawn.c cluster/results/printable.c cluster/results/selection.c
     cluster/results/child.c cluster/results/compare.c cluster/results/csv.c
     cluster/results/curves.c cluster/results/output.c cluster/results/page.c
     cluster/results/record.c cluster/results/request.c cluster/results/results.c

@@ -169,6 +169,22 @@ class Quick(Case):
         self.assertEqual([path.read_text() for path in Path().glob("s.json.*")], ["previous"])
         self.assertIn("Run 1 (idle=900) failed", self.bench("--read s.json"))
 
+    def test_a_sweep_leads_with_what_differs(self) -> None:
+        constant = ["requests.failed", "undetected", "false_positives", "impact.majority.dead"]
+        runs = [{"parameters": {"nodes": "5", "FOR": str(length)}, "rows": [
+            {"name": f"scenario: {name}", "value": value, "unit": ""} for name, value in
+            [*((name, 0) for name in constant), ("impact.wrong_rings", 0), ("events", length),
+             ("impact.reachable.keys_moved", length / 10)]]} for length in (1, 2)]
+        Path("s.json").write_text(json.dumps({"bench": "cluster", "runs": runs}))
+        lines = [" ".join(line.split())
+                 for line in self.bench("--read s.json --svg s.svg").splitlines()]
+        self.assertEqual(lines[:5], ["Scenario, reachable members: keys moved", "FOR=1 10% (n=1)",
+                                     "FOR=2 20% (n=1)", "The same in every run",
+                                     "Scenario: failed requests 0%"])
+        self.assertEqual(lines[4 + len(constant)], "Other results that differ: 1")
+        self.assertIn("Share of keys moved", Path("s.svg").read_text())
+        self.assertRegex(self.bench("--read s.json --all"), "^Scenario: simulator events")
+
     def test_a_comparison_weighs_the_spread(self) -> None:
         save_runs("a.json", [3, 1, 2])
         for values, expected in (([4., 5, 7, 8], "6 s (4 .. 8 s, n=4) +200.0%, beyond the spread"),

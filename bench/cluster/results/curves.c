@@ -2,6 +2,7 @@
  * axis of a sweep, and the cumulative distribution of a delay. See formats.h. */
 #include "tools/sim/report/chart.h"
 #include "bench/cluster/results/formats.h"
+#include "bench/cluster/results/selection.h"
 #include "bench/common/report.h"
 #include <math.h>
 #include <string.h>

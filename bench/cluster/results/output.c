@@ -4,6 +4,7 @@
 #include "bench/cluster/results/formats.h"
 #include "bench/cluster/results/printable.h"
 #include "bench/cluster/results/request.h"
+#include "bench/cluster/results/selection.h"
 #include "bench/common/report.h"
 #include <errno.h>
 #include <limits.h>

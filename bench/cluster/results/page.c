@@ -2,6 +2,7 @@
  * formats.h. */
 #include "tools/sim/report/chart.h"
 #include "bench/cluster/results/formats.h"
+#include "bench/cluster/results/selection.h"
 #include "bench/common/quantity.h"
 #include <string.h>
 

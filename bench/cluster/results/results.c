@@ -4,39 +4,9 @@
 #include "base/plain_text.h"
 #include "bench/cluster/results/drawn.h"
 #include "bench/cluster/results/request.h"
-#include "bench/cluster/results/wording.h"
 #include "bench/common/report.h"
 #include <math.h>
 #include <string.h>
-
-static const struct {
-    const char *row, *title;
-} headlines[] = {
-    {"crash: all have it DEAD", "Crash: declared by all nodes"},
-    {"crash: first has it DEAD", "Crash: declared by the first node"},
-    {"crash: first suspects it", "Crash: suspected by the first node"},
-    {"scenario: requests.failed", "Share of requests that failed"},
-    {"scenario: detect_all_ms.median", "Crash: declared by all nodes"},
-    {"scenario: flag_all_ms.median", "Crash flagged by all nodes"},
-    {"scenario: undetected", "Undetected crashes, summed over nodes"},
-    {"scenario: false_positives", "False positives"},
-    {"scenario: impact.majority.flagged", "Unaffected members flagged as down"},
-    {"scenario: impact.majority.dead", "Unaffected members declared dead"},
-    {"scenario: impact.settled_ms", "Time until the rings settle"},
-    {"hint: all flag it down", "Hinted crash flagged by all nodes"},
-    {"update: p99", "Update propagation, 99th percentile"},
-    {"join: all have it", "Join propagation"},
-    {"restart of all: all agree", "Rolling restart"},
-    {"kill of a tenth: all agree", "Convergence after a tenth crashes"},
-    {"churn: share that agreed, mean", "Nodes in sync during churn"},
-    {"flood about all: traffic to idle", "Traffic under false hints, relative to idle"},
-    {"single node: resident", "Memory of a standalone node"},
-    {"idle: CPU per node and second", "Idle CPU per node per second"},
-    {"idle: bytes sent per node, second", "Idle traffic per node per second"},
-    {"bootstrap: all see all", "Time to form the cluster"},
-    {"memory per node, resident", "Memory per node"},
-};
-enum { HEADLINES = sizeof(headlines) / sizeof(headlines[0]) };
 
 /* Runs. */
 
@@ -538,54 +508,4 @@ struct summary summary_of(const json_t *runs, const json_t *metric) {
     free(values);
     json_decref(samples);
     return summary;
-}
-
-static json_t *selected_by_label(const struct results *results, const char *wanted) {
-    json_t *selected = json_array(), *metric;
-    char label[ROW_LABEL_BYTES];
-    size_t i;
-    json_array_foreach(results->metrics, i, metric) {
-        if (strcasestr(wording_label(metric, label), wanted) != NULL) {
-            json_array_append(selected, metric);
-        }
-    }
-    return selected;
-}
-
-json_t *results_selected(const struct results *results) {
-    const char *wanted = results_request.metric;
-    json_t *selected = json_array(), *metric;
-    size_t i;
-    if (wanted != NULL) {
-        json_array_foreach(results->metrics, i, metric) {
-            if (strcmp(wanted, "all") == 0 ||
-                strstr(json_text(metric, "name", ""), wanted) != NULL) {
-                json_array_append(selected, metric);
-            }
-        }
-        if (json_array_size(selected) > 0) {
-            return selected;
-        }
-        /* Names come first, so that rewording a label cannot change what a script selects. */
-        json_decref(selected);
-        return selected_by_label(results, wanted);
-    }
-    for (size_t headline = 0; headline < HEADLINES; headline++) {
-        json_array_foreach(results->metrics, i, metric) {
-            if (strcmp(json_text(metric, "name", ""), headlines[headline].row) == 0) {
-                json_array_append(selected, metric);
-            }
-        }
-    }
-    return selected;
-}
-
-const char *metric_title(const json_t *metric) {
-    const char *name = json_text(metric, "name", "");
-    for (size_t i = 0; i < HEADLINES; i++) {
-        if (strcmp(name, headlines[i].row) == 0) {
-            return headlines[i].title;
-        }
-    }
-    return name;
 }

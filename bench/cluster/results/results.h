@@ -75,9 +75,4 @@ struct summary {
 };
 struct summary summary_of(const json_t *runs, const json_t *metric);
 
-/* A new array of the metrics that --metric selects, or else of the headline results. */
-json_t *results_selected(const struct results *results);
-/* A description of a headline result, or else the row's name. */
-const char *metric_title(const json_t *metric);
-
 #endif

@@ -3,6 +3,7 @@
 #include "bench/cluster/results/formats.h"
 #include "bench/cluster/results/printable.h"
 #include "bench/cluster/results/request.h"
+#include "bench/cluster/results/selection.h"
 #include "bench/cluster/results/wording.h"
 #include "bench/common/columns.h"
 #include "bench/common/quantity.h"

@@ -2,7 +2,9 @@
 #include "bench/cluster/results/formats.h"
 #include "bench/cluster/results/printable.h"
 #include "bench/cluster/results/request.h"
+#include "bench/cluster/results/selection.h"
 #include "bench/cluster/results/wording.h"
+#include "bench/common/columns.h"
 #include "bench/common/quantity.h"
 #include <math.h>
 #include <string.h>
@@ -62,20 +64,82 @@ void table_write_notes(FILE *out, const struct results *results) {
     }
 }
 
-void table_write(FILE *out, const struct results *results) {
-    json_t *selected = results_selected(results), *metric, *runs;
+static void points_write(FILE *out, const struct results *results, const json_t *metric) {
     const int width = labels_width(results->points);
     const char *label;
     char cell[CELL_BYTES];
+    json_t *runs;
+    heading_write(out, metric);
+    json_object_foreach(results->points, label, runs) {
+        fprintf(out, "  %-*s  %s\n", width, printable(label),
+                cell_text(summary_of(runs, metric), metric, cell));
+    }
+}
+
+/* Whether all runs of a sweep have the same value, so that one line says everything. */
+static bool is_constant(const struct results *results, const json_t *metric) {
+    bool is_same = json_object_size(results->points) > 1 && !metric_differs(results, metric);
+    const char *label;
+    json_t *runs;
+    json_object_foreach(results->points, label, runs) {
+        const struct summary summary = summary_of(runs, metric);
+        is_same &= summary.most <= summary.least && !summary.is_suspended;
+    }
+    return is_same;
+}
+
+static json_t *constant_line(const struct results *results, const json_t *metric) {
+    const json_t *runs = json_object_iter_value(json_object_iter(results->points));
+    const struct shown_unit unit = wording_unit(metric);
+    char label[ROW_LABEL_BYTES], value[QUANTITY_BYTES];
+    quantity_text(unit.factor * summary_of(runs, metric).median, unit.name, value);
+    return json_pack("[ss]", printable(wording_label(metric, label)), printable(value));
+}
+
+static void labels_write(FILE *out, const struct results *results) {
+    const char *label;
+    json_t *runs;
+    fputs("No main result differs between\n", out);
+    json_object_foreach(results->points, label, runs) {
+        fprintf(out, "  %s (n=%zu)\n", printable(label), json_array_size(runs));
+    }
+}
+
+static void count_hidden_write(FILE *out, const struct results *results, const json_t *selected) {
+    size_t hidden = 0, i;
+    json_t *metric;
+    json_array_foreach(results->metrics, i, metric) {
+        hidden += json_find_named(selected, json_text(metric, "name", "")) == NULL &&
+                  metric_differs(results, metric);
+    }
+    if (hidden > 0) {
+        fprintf(out, "Other results that differ: %zu\n", hidden);
+    }
+}
+
+void table_write(FILE *out, const struct results *results) {
+    json_t *selected = results_selected(results), *constants = json_array(), *metric;
+    const bool is_summary = results_request.metric == NULL;
     size_t i;
     json_array_foreach(selected, i, metric) {
-        heading_write(out, metric);
-        json_object_foreach(results->points, label, runs) {
-            fprintf(out, "  %-*s  %s\n", width, printable(label),
-                    cell_text(summary_of(runs, metric), metric, cell));
+        if (is_summary && is_constant(results, metric)) {
+            json_array_append_new(constants, constant_line(results, metric));
+        } else {
+            points_write(out, results, metric);
         }
     }
+    if (json_array_size(constants) > 0) {
+        if (json_array_size(constants) == json_array_size(selected)) {
+            labels_write(out, results);
+        }
+        fputs("The same in every run\n", out);
+        columns_write(out, constants, "ll");
+    }
+    if (is_summary) {
+        count_hidden_write(out, results, selected);
+    }
     legend_write(out);
+    json_decref(constants);
     json_decref(selected);
 }
 
