@@ -112,7 +112,7 @@ target_link_options(bench_forwarding PRIVATE ${system_calls})
 # Its phases use only the public API, and it talks to daemons as the henge command does.
 add_executable(bench_cluster
     cluster/busy.c cluster/command/cluster.c cluster/in_process.c cluster/loss.c cluster/machine.c
-    cluster/crew.c cluster/descriptors.c cluster/nodes.c cluster/state.c
+    cluster/agreement.c cluster/crew.c cluster/descriptors.c cluster/nodes.c cluster/state.c
     cluster/command/help.c cluster/command/node_settings.c
     cluster/command/options.c cluster/phases.c cluster/processes.c cluster/single.c cluster/spread.c
     cluster/routers.c cluster/rows.c cluster/saturation.c cluster/suspension.c cluster/watch.c

@@ -8,7 +8,8 @@
  *     state.c       the shared state, and failure reporting
  *     in_process.c  nodes of runtimes in this process
  *     processes.c   a henged for each node
- *     watch.c       what the main thread does while it waits: events, agreement, samples
+ *     watch.c       what the main thread does while it waits: events and samples
+ *     agreement.c   whether the nodes agree, and if not, why
  *     machine.c     CPU and memory, as the kernel counts them
  *     clock_mode.c  --clock, which selects real time or slowed_clock.c
  *     bootstrap.c   forms the cluster
@@ -253,6 +254,17 @@ void totals_memory(double kib[HENGE_MEMORY_TAG_COUNT]);
 extern const char *const memory_tag_names[HENGE_MEMORY_TAG_COUNT];
 double memory_sum(const double kib[HENGE_MEMORY_TAG_COUNT]);
 
+/* agreement.c */
+/* Every node that is up holds exactly those as ALIVE, nobody as SUSPECT, and all have the same
+ * fingerprints: of members, or of members and ring. A ring follows its members by
+ * publish.window_ms. The crew must be done. */
+enum agreement { MEMBERS, RINGS };
+bool nodes_agree(enum agreement on);
+/* The share of the nodes that have the majority's view. */
+double agreed_share(void);
+/* Fails the run because the nodes have not agreed within limit_s, and says what is missing. */
+void agreement_fail(const char *what);
+
 /* watch.c */
 void watch_open(void);
 double now_s(void);                 /* since watch_open */
@@ -289,14 +301,10 @@ struct usage {
 struct usage usage_begin(void);
 void usage_end(struct usage *usage);
 
-/* Every node that is up holds exactly those as ALIVE, nobody as SUSPECT, and all have the same
- * fingerprints: of members, or of members and ring. A ring follows its members by
- * publish.window_ms. False, with a complaint, if it takes longer than limit_s. */
-enum agreement { MEMBERS, RINGS };
+/* Waits for nodes_agree. False, with a complaint, if that takes longer than limit_s. */
 bool wait_agreed(const char *what, enum agreement on);
 /* Waits for the rings to agree, and returns the time since `begin_s`, or NAN if they do not. */
 double time_to_agree_s(const char *what, double begin_s);
-bool nodes_agree(enum agreement on); /* without waiting; the crew must be done */
 
 /* rows.c */
 /* Rows of the table; a goal is an upper bound. Names are copied. On the slowed clock, a unit of

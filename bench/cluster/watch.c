@@ -147,76 +147,6 @@ void events_drain(void *context,
     listener.hear = NULL;
 }
 
-/* Agreement. */
-
-struct node_view {
-    uint64_t members, ring; /* fingerprints */
-};
-
-static bool is_same(const struct node_view *one, const struct node_view *other, enum agreement on) {
-    return one->members == other->members && (on == MEMBERS || one->ring == other->ring);
-}
-
-/* Returns false if the node is wrong about which members are up. */
-static bool node_view_of(const struct henge_stats *stats, struct node_view *view_out) {
-    *view_out = (struct node_view){stats->view_fingerprint, stats->ring_fingerprint};
-    return stats->members_alive == cluster.up && stats->members_suspect == 0;
-}
-
-static bool node_view_get(uint32_t slot, struct node_view *view_out) {
-    struct henge_stats stats;
-    return node_stats(slot, &stats) && node_view_of(&stats, view_out);
-}
-
-/* Called every few milliseconds, so the common answer, no, must be cheap: the node that differed
- * last is checked first. The thread pool is idle, so no node starts during the call. */
-bool nodes_agree(enum agreement on) {
-    static uint32_t cursor; /* the last node that differed */
-    struct node_view first = {0, 0}, own;
-    uint32_t asked = 0, slot = cursor;
-    for (uint32_t i = 0; i < cluster.slots; i++, slot = (slot + 1) % cluster.slots) {
-        if (!cluster.nodes[slot].is_up) {
-            continue;
-        }
-        if (!node_view_get(slot, &own) || (asked > 0 && !is_same(&own, &first, on))) {
-            cursor = slot;
-            return false;
-        }
-        first = own;
-        /* Equal rings may all be the one before the change. */
-        if (asked++ == 0 && on == RINGS && cluster.options.has_readers &&
-            cluster.kind->ring_members(slot) != cluster.up) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* The share of nodes that have the majority's view, which is found with the Boyer-Moore majority
- * vote. Members that cannot be queried, such as the routers, do not count. */
-static double agreed_share(void) {
-    static struct node_view beliefs[NODES_MAX + SPARE];
-    struct node_view most = {0, 0};
-    struct henge_stats stats;
-    uint32_t queried = 0, count = 0, lead = 0, same = 0;
-    for (uint32_t slot = 0; slot < cluster.slots; slot++) {
-        const struct node_view *own = &beliefs[count];
-        if (!node_stats(slot, &stats)) {
-            continue;
-        }
-        queried++;
-        if (node_view_of(&stats, &beliefs[count])) {
-            most = lead == 0 ? *own : most;
-            lead = is_same(own, &most, RINGS) ? lead + 1 : lead - 1;
-            count++;
-        }
-    }
-    for (uint32_t i = 0; i < count; i++) {
-        same += is_same(&beliefs[i], &most, RINGS);
-    }
-    return queried > 0 ? (double)same / queried : 1;
-}
-
 /* The timeline. */
 
 static void keep(const struct sample *sample) {
@@ -341,11 +271,7 @@ bool wait_agreed(const char *what, enum agreement on) {
     const double until_s = now_s() + cluster.options.limit_s;
     while (!nodes_agree(on)) {
         if (now_s() > until_s) {
-            fprintf(stderr,
-                    "henge bench cluster: %s: not converged after %u s; only %.1f %% of "
-                    "the nodes agree\n",
-                    what, cluster.options.limit_s, agreed_share() * 100);
-            cluster.has_failed = true;
+            agreement_fail(what);
             return false;
         }
         watch_turn();

@@ -166,6 +166,27 @@ def test_outside_member() -> None:
                 process.wait()
 
 
+def test_a_timeout_names_its_cause() -> None:
+    """All nodes agree with each other in both cases, so their agreement explains nothing."""
+    with tempfile.TemporaryDirectory() as work:
+        command = [*BENCH, "--outside", "1", "--outside-dir", work, "--clock", "slowed-bootstrap"]
+        done = execute([*command, "--limit", "3"], "")
+        assert "9 members should be alive, but n0 sees 8" in done.stderr, done
+        config = Path(work, "bench.conf")
+        with ThreadPoolExecutor(1) as pool:
+            bench = pool.submit(execute, [*command, "--limit", "15"], "period 1")
+            wait_for(config.exists, "the configuration file")
+            with subprocess.Popen([f"{TOOLS}/henged", "--config", str(config), "--name", "mine",
+                                   "--ring-await-data=yes", "--bind", "127.0.0.1:0",
+                                   "--control", f"{work}/mine.sock"]) as member:
+                try:
+                    done = bench.result()
+                finally:
+                    member.kill()
+        assert "1 member is still joining the ring, such as mine" in done.stderr, done
+        assert done.returncode == 1 and "--engine" in done.stderr, done
+
+
 def main() -> None:
     faults = [("cut 7 from not 7 for 7", "auto"), ("cut 7 to not 7", "epoll"),
               ("cut not 7 to 7", "auto"), ("pause 7", "auto"), ("loss-out 7 100%", "auto")]
@@ -173,7 +194,7 @@ def main() -> None:
     tests = [test_refusals, test_crashes_match_the_simulator, test_delay, test_lifecycle,
              test_outside_member, test_outside_files_are_removed, test_text_marks_slowed_time,
              test_settings_match_the_simulator, test_actions_in_quick_succession,
-             test_routes_avoid_a_broken_link]
+             test_routes_avoid_a_broken_link, test_a_timeout_names_its_cause]
     with ThreadPoolExecutor(len(faults) + len(hints) + len(tests)) as pool:
         futures = [pool.submit(test) for test in tests]
         futures += [pool.submit(test_isolation, *fault) for fault in faults]

@@ -244,7 +244,7 @@ static void settle(void) {
     const double until_s = now_s() + cluster.options.limit_s;
     while ((iterate() || !nodes_agree(RINGS)) && !cluster.has_failed) {
         if (now_s() > until_s) {
-            fail("settle", "the nodes did not converge within --limit");
+            agreement_fail("settle");
         }
         watch_turn();
     }
