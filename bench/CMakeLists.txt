@@ -131,6 +131,9 @@ target_sources(bench_cluster PRIVATE
     cluster/scenario/observer.c cluster/scenario/outside.c cluster/scenario/plan.c
     cluster/scenario/recorder.c cluster/scenario/report.c cluster/scenario/runner.c
     cluster/scenario/simulate.c cluster/scenario/local_site.c)
+target_sources(bench_cluster PRIVATE
+    cluster/engine/engine.c cluster/engine/environment.c cluster/engine/keeper.c
+    cluster/engine/servers.c cluster/engine/workspace.c cluster/scenario/engine_rules.c)
 target_link_libraries(bench_cluster PRIVATE sim_runs)
 set(hooked transport_create proactor_stream_socket role_loop_begin node_halves_create gossip_node_step)
 list(TRANSFORM hooked PREPEND LINKER:--wrap=)

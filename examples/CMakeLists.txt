@@ -41,8 +41,8 @@ if(HENGE_INSTALL)
         prefork.c sessions.c simulate.c watch.c workers.c
         DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development)
     install(DIRECTORY quorum DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development
-        FILES_MATCHING PATTERN "*.[ch]" PATTERN README.md)
-    install(PROGRAMS quorum/practice.sh DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples/quorum
-        COMPONENT development)
+        FILES_MATCHING PATTERN "*.[ch]" PATTERN "*.sim" PATTERN README.md)
+    install(PROGRAMS quorum/check-reads quorum/practice.sh
+        DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples/quorum COMPONENT development)
     install(PROGRAMS check-redis DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development)
 endif()

@@ -23,6 +23,34 @@ static bool node_view_get(uint32_t slot, struct node_view *view_out) {
     return node_stats(slot, &stats) && node_view_of(&stats, view_out);
 }
 
+/* Returns how many live servers the node sees as JOINING, and the name of the first. A node that
+ * has no reader in this process sees none. */
+static uint32_t count_joining(uint32_t slot, char name_out[HENGE_NAME_BYTES]) {
+    struct henge_reader *reader = cluster.nodes[slot].reader;
+    const struct henge_view *view;
+    struct henge_member member;
+    uint32_t count = 0;
+    if (reader == NULL) {
+        return 0;
+    }
+    henge_reader_begin(reader, &view);
+    for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
+        if (member.status == HENGE_ALIVE && member.weight > 0 &&
+            member.ring_state == HENGE_RING_JOINING && count++ == 0) {
+            snprintf(name_out, HENGE_NAME_BYTES, "%s", member.name);
+        }
+    }
+    henge_reader_end(reader);
+    return count;
+}
+
+/* While all servers of a new store are JOINING, they stand in for the ring that has yet to form. */
+static bool has_final_ring(uint32_t slot) {
+    char name[HENGE_NAME_BYTES];
+    return cluster.kind->ring_members(slot) == cluster.up &&
+           (cluster.options.servers == 0 || count_joining(slot, name) == 0);
+}
+
 /* Called every few milliseconds, so the common answer, no, must be cheap: the node that differed
  * last is checked first. The thread pool is idle, so no node starts during the call. */
 bool nodes_agree(enum agreement on) {
@@ -39,8 +67,7 @@ bool nodes_agree(enum agreement on) {
         }
         first = own;
         /* Equal rings may all be the one before the change. */
-        if (asked++ == 0 && on == RINGS && cluster.options.has_readers &&
-            cluster.kind->ring_members(slot) != cluster.up) {
+        if (asked++ == 0 && on == RINGS && cluster.options.has_readers && !has_final_ring(slot)) {
             return false;
         }
     }
@@ -83,29 +110,12 @@ double agreed_share(void) {
     return census.queried > 0 ? (double)census.agreeing / census.queried : 1;
 }
 
-/* Returns how many live members the node's ring is waiting for, and the name of the first. */
-static uint32_t count_joining(struct henge_reader *reader, char name_out[HENGE_NAME_BYTES]) {
-    const struct henge_view *view;
-    struct henge_member member;
-    uint32_t count = 0;
-    henge_reader_begin(reader, &view);
-    for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
-        if (member.status == HENGE_ALIVE && member.weight > 0 &&
-            member.ring_state == HENGE_RING_JOINING && count++ == 0) {
-            snprintf(name_out, HENGE_NAME_BYTES, "%s", member.name);
-        }
-    }
-    henge_reader_end(reader);
-    return count;
-}
-
 /* The nodes agree with each other, but their ring does not consist of the running members. */
 static void explain_ring(uint32_t slot, char text[EXPLANATION_BYTES]) {
-    struct node *self = &cluster.nodes[slot];
     char name[HENGE_NAME_BYTES];
-    pthread_mutex_lock(&self->lock);
-    const uint32_t joining = self->reader != NULL ? count_joining(self->reader, name) : 0;
-    pthread_mutex_unlock(&self->lock);
+    pthread_mutex_lock(&cluster.nodes[slot].lock);
+    const uint32_t joining = count_joining(slot, name);
+    pthread_mutex_unlock(&cluster.nodes[slot].lock);
     if (joining == 0) {
         snprintf(text, EXPLANATION_BYTES,
                  "all nodes have the same ring, but its members are not the running ones; a dead "

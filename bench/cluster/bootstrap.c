@@ -16,7 +16,7 @@ enum {
 
 /* `resident_kib`: before there was any node. */
 static void memory_rows(double resident_kib) {
-    const double nodes = cluster.options.nodes;
+    const double nodes = own_nodes();
     char name[ROW_NAME_BYTES];
     wait_s(cluster.options.idle_s < DRAIN_S ? cluster.options.idle_s : DRAIN_S);
     const struct totals totals = totals_now();
@@ -65,7 +65,7 @@ static bool wave_start(uint32_t first, uint32_t end) {
 /* Simultaneous joins are the cheapest, because each node then fetches the member list in few rounds
  * and builds few views. In real time, they would starve a large cluster until it failed to form. */
 static bool nodes_start_in_waves(void) {
-    const uint32_t nodes = cluster.options.nodes;
+    const uint32_t nodes = own_nodes();
     uint32_t first = 0;
     /* The partial wave goes first, because each later one makes all members rebuild their views. */
     for (uint32_t end = (nodes - 1) % WAVE_NODES + 1; end < nodes; end += WAVE_NODES) {
@@ -83,11 +83,11 @@ static bool nodes_start(void) {
     if (slowed_clock_is_active()) {
         return nodes_start_in_waves();
     }
-    return node_start(0) && crew_run(node_start, 1, cluster.options.nodes - 1, 0);
+    return node_start(0) && crew_run(node_start, 1, own_nodes() - 1, 0);
 }
 
 bool bootstrap(void) {
-    const uint32_t nodes = cluster.options.nodes;
+    const uint32_t nodes = own_nodes();
     const double resident_kib = memory_kib(RESIDENT);
     double *rings = calloc(nodes, sizeof(*rings));
     struct usage usage = usage_begin();

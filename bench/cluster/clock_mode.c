@@ -46,6 +46,9 @@ bool clock_mode_check(bool has_selected_phases) {
     if (options->outside > 0) {
         return refuse("--outside", not_shared, CLOCK_MODE_SLOWED_BOOTSTRAP);
     }
+    if (options->engine != NULL) {
+        return refuse("--engine", not_shared, CLOCK_MODE_SLOWED_BOOTSTRAP);
+    }
     if (options->loss_percent > 0) {
         return refuse("--loss", "TCP retransmits in real time", CLOCK_MODE_SLOWED_BOOTSTRAP);
     }

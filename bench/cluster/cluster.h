@@ -22,6 +22,7 @@
  *     ranks/        one run on several hosts, with MPI
  *     busy.c        other programs that take CPU time
  *     scenario/     --scenario, which replaces the phases
+ *     engine/       the user's servers and client in a scenario
  *     saturation.c  detects that the CPUs limit the run
  *     suspension.c  detects that the run was suspended
  *     rows.c        collects the measurements
@@ -75,8 +76,10 @@ struct options {
     uint32_t seed;        /* 0: the scenario's */
     uint32_t outside;
     const char *outside_dir;
-    const char *bind; /* NULL: loopback, with ports that the kernel chooses */
-    uint32_t port;    /* of slot 0, with `bind` */
+    const char *engine, *client; /* shell commands, or NULL */
+    uint32_t servers;            /* the last of `nodes`, which run `engine` */
+    const char *bind;            /* NULL: loopback, with ports that the kernel chooses */
+    uint32_t port;               /* of slot 0, with `bind` */
     struct henge_config config;
     void (*configure)(uint32_t slot, struct henge_config *config); /* per node; may be NULL */
     char flags[FLAGS_MAX][FLAG_BYTES]; /* what was set in it, as henged takes it */
@@ -175,6 +178,8 @@ extern struct cluster {
 int options_parse(int count, char **arguments);
 
 /* state.c */
+/* The number of nodes that are not the user's servers. They come first. */
+uint32_t own_nodes(void);
 /* Each rank has a contiguous block of slots, and rank 0 also has the spare ones. */
 uint32_t rank_of(uint32_t slot);
 uint32_t rank_first_slot(uint32_t rank);

@@ -50,6 +50,10 @@ const char *extra_member_bind(char text[HENGE_ADDRESS_TEXT_BYTES]) {
     return text;
 }
 
+uint32_t own_nodes(void) {
+    return cluster.options.nodes - cluster.options.servers;
+}
+
 uint32_t rank_of(uint32_t slot) {
     return slot < cluster.options.nodes ? slot * cluster.ranks / cluster.options.nodes : 0;
 }

@@ -157,7 +157,9 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_needs_installed_tree(page_histories page_replication_performance)
     henge_integration_test(page_benchmark_scenarios TIER long
         SCRIPT page.py ARGUMENTS docs/benchmarking/scenarios.md)
-    henge_needs_installed_tree(page_benchmark_scenarios)
+    henge_integration_test(page_benchmark_engines TIER long
+        SCRIPT page.py ARGUMENTS docs/benchmarking/engines.md)
+    henge_needs_installed_tree(page_benchmark_scenarios page_benchmark_engines)
     henge_integration_test(page_benchmarking TIER long TIMEOUT 900
         SCRIPT page.py ARGUMENTS docs/benchmarking/README.md)
     henge_needs_installed_tree(page_benchmarking)
@@ -274,6 +276,8 @@ if(TARGET example_quorum)
         ARGUMENTS $<TARGET_FILE:example_quorum> $<$<TARGET_EXISTS:hangs>:$<TARGET_FILE:hangs>>)
     henge_waits(40 quorum_example)
     henge_waits(15 quorum_concurrency)
+    henge_integration_test(bench_engine TIER ci SANITIZED long SCRIPT bench_engine.py
+        ARGUMENTS $<TARGET_FILE:example_quorum>)
 endif()
 
 foreach(engine kv rocks)

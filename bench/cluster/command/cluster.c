@@ -58,6 +58,7 @@
  *
  * Exit codes: 0 printed, 1 something timed out or could not be written, 2 usage. */
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/engine/keeper.h"
 #include "bench/cluster/results/commands.h"
 #include "bench/cluster/results/output.h"
 #include "bench/cluster/results/record.h"
@@ -88,7 +89,7 @@ static bool run_phases(void) {
 static bool run(void) {
     const struct options *options = &cluster.options;
     const uint32_t processes_count = options->has_processes ? options->nodes : cluster.ranks;
-    row("setting: processes", processes_count, "");
+    row("setting: processes", processes_count + options->servers, "");
     row("setting: runtimes", processes_count * options->runtimes, "");
     row("setting: threads of each", options->config.threads, "");
     row("setting: packets lost", options->loss_percent, "%");
@@ -168,6 +169,7 @@ static int run_command(int count, char **arguments) {
 }
 
 int main(int count, char **arguments) {
+    keeper_main(count, arguments);
     if (!ranks_open(arguments)) {
         return 2;
     }

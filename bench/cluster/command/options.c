@@ -85,6 +85,8 @@ static const struct word {
              {"scenario", TEXT, &cluster.options.scenario, 0, 0},
              {"var", VARIABLE, NULL, 0, 0},
              {"seed", NUMBER, &cluster.options.seed, 1, UINT32_MAX},
+             {"engine", TEXT, &cluster.options.engine, 0, 0},
+             {"client", TEXT, &cluster.options.client, 0, 0},
              {"outside", NUMBER, &cluster.options.outside, 0, PROCESSES_MAX},
              {"outside-dir", TEXT, &cluster.options.outside_dir, 0, 0},
              {"simulate", ON, &results_request.is_simulated, 0, 0},
@@ -210,6 +212,26 @@ static bool load_scenario(void) {
         return false;
     }
     return plan_load(has_nodes, node_settings_set_default);
+}
+
+static bool check_engine(void) {
+    const struct options *options = &cluster.options;
+    if (options->engine == NULL) {
+        return options->client == NULL || request_error("--client needs --engine");
+    }
+    if (options->scenario == NULL) {
+        return request_error("--engine needs --scenario");
+    }
+    if (options->engine[0] == '\0' || (options->client != NULL && options->client[0] == '\0')) {
+        return request_error("--engine and --client need a command");
+    }
+    if (!options->has_readers) {
+        return request_error("--engine cannot be combined with --no-readers, because the nodes' "
+                             "rings show when the servers are ready");
+    }
+    return (options->outside == 0 && options->bind == NULL && cluster.ranks == 1) ||
+           request_error("--engine runs on loopback, and cannot be combined with --outside, --bind "
+                         "or several ranks");
 }
 
 static bool check_network(void) {
@@ -353,7 +375,8 @@ static json_t *value_json(const struct word *word) {
 
 /* Checks the options of a run on real nodes, and derives the defaults that depend on others. */
 static bool complete(void) {
-    if (!load_scenario() || !check() || !choose_runtimes() || !scale_defaults()) {
+    if (!check_engine() || !load_scenario() || !check() || !choose_runtimes() ||
+        !scale_defaults()) {
         return false;
     }
     if (!has_phases && cluster.options.churn_per_s <= 0) {

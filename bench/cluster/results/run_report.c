@@ -165,6 +165,38 @@ static json_t *selected_results(const struct results *results, const json_t *run
     return lines;
 }
 
+/* The user's servers and their client, if the run had any. */
+static void engine_write(FILE *out, const json_t *scenario) {
+    static const char *const counts[] = {"starts", "crashes", "pauses", "wipes"};
+    const json_t *servers = json_object_get(scenario, "servers");
+    const json_t *client = json_object_get(scenario, "client");
+    json_t *lines =
+        json_pack("[[ssssss]]", "Server", "Starts", "Crashes", "Pauses", "Wipes", "CPU time");
+    json_t *server;
+    size_t i;
+    json_array_foreach(servers, i, server) {
+        char cpu[QUANTITY_BYTES];
+        json_t *cells = json_pack("[s]", printable(json_text(server, "name", "")));
+        for (size_t j = 0; j < sizeof(counts) / sizeof(counts[0]); j++) {
+            json_array_append_new(
+                cells, json_sprintf("%lld", (long long)json_number(server, counts[j], 0)));
+        }
+        json_append_text(cells, quantity_text(json_fraction(server, "cpu_s", 0), "s", cpu));
+        json_array_append_new(lines, cells);
+    }
+    if (json_array_size(servers) > 0) {
+        fputc('\n', out);
+        columns_write(out, lines, "lrrrrr");
+    }
+    if (json_is_object(client)) {
+        const char *last_line = json_text(client, "last_line", "");
+        fprintf(out, "\nThe client exited with code %lld%s%s\n",
+                (long long)json_number(client, "exit_code", 0), last_line[0] != '\0' ? ": " : "",
+                printable(last_line));
+    }
+    json_decref(lines);
+}
+
 static void setup_write(FILE *out, const json_t *run) {
     const json_t *scenario = json_object_get(run, "scenario");
     const double processes = row_value(row_named(run, "setting: processes"));
@@ -199,6 +231,7 @@ void run_report_write(FILE *out, const struct results *results) {
         setup_write(out, run);
         fputc('\n', out);
         columns_write(out, lines, "lll");
+        engine_write(out, json_object_get(run, "scenario"));
         fputs(is_default ? "\n--all shows every result.\n" : "", out);
     }
     json_decref(lines);

@@ -1,6 +1,7 @@
 /* bench/cluster/scenario/calls.c - see calls.h. */
 #include "bench/cluster/scenario/calls.h"
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/engine/servers.h"
 #include "bench/cluster/scenario/faults.h"
 #include "tools/sim/engine/sim_memory.h"
 #include <stdio.h>
@@ -82,8 +83,9 @@ static bool run_call(uint32_t index) {
 void calls_open(void (*on_created)(uint32_t host)) {
     calls.on_created = on_created;
     for (uint32_t host = 0; host < cluster.options.nodes; host++) {
-        if (cluster.nodes[host].is_up) {
-            hosts[host].has_node = hosts[host].has_address = true;
+        hosts[host].has_node = cluster.nodes[host].is_up;
+        hosts[host].has_address = cluster.nodes[host].is_up || server_is_running(host);
+        if (hosts[host].has_address) {
             on_created(host);
         }
     }

@@ -11,7 +11,8 @@
 
 enum call_kind { CALL_CREATE, CALL_DESTROY, CALL_JOIN, CALL_LEAVE, CALL_METADATA };
 
-/* Takes over the running nodes. `on_created` is called for each of them, and for each later one. */
+/* Takes over the running nodes. `on_created` is called for each of them, for each later one, and
+ * for each server that is running now. */
 void calls_open(void (*on_created)(uint32_t host));
 /* Waits for the calls in flight, and discards the others. */
 void calls_close(void);

@@ -100,7 +100,7 @@ static void add_address(uint32_t host, const struct henge_address *address) {
         table.addresses = map_of(&table.memory, HENGE_MEMORY_CORE);
     }
     if (!map_set(&table.addresses, key_of(*address, address->port), host) ||
-        !map_set(&table.addresses, key_of(*address, 0), host)) {
+        (!plan_is_server(host) && !map_set(&table.addresses, key_of(*address, 0), host))) {
         sim_no_memory();
     }
 }
@@ -199,12 +199,13 @@ static uint64_t loss_ppm(uint32_t from, uint32_t to) {
 }
 
 static struct path link_path(uint32_t from, uint32_t to) {
-    const struct fault_list *list = &table.hosts[from != SIM_NOBODY ? from : 0].list;
+    const uint32_t stand_in = cluster.options.servers > 0 ? own_nodes() : 0;
+    const struct fault_list *list = &table.hosts[from != SIM_NOBODY ? from : stand_in].list;
     struct path path = {0};
     for (size_t i = 0; i < list->count; i++) {
         const struct sim_action *action = &list->faults[i].action;
         if (sim_is_of_links(action->kind) &&
-            sim_hosts_has(&action->other, to != SIM_NOBODY ? to : 0)) {
+            sim_hosts_has(&action->other, to != SIM_NOBODY ? to : stand_in)) {
             path.is_cut |= action->kind == SIM_CUT;
             path.delay_ns = max_of(path.delay_ns, (uint64_t)action->amount);
         }

@@ -3,8 +3,8 @@
  * Every site has this table, and the same commands keep them all equal. Faults combine as in the
  * simulator. The main thread writes the table, and may read it without the lock.
  *
- * SIM_NOBODY stands for any outside member. It has the links of host 0, and no faults of its
- * own. */
+ * SIM_NOBODY stands for any outside member, or with --engine, for any server. It has the links of
+ * host 0 or of the first server, and no faults of its own. */
 #ifndef BENCH_CLUSTER_SCENARIO_FAULTS_H
 #define BENCH_CLUSTER_SCENARIO_FAULTS_H
 
@@ -30,7 +30,7 @@ void faults_lock(void);
 void faults_unlock(void);
 
 uint32_t faults_host_at(const struct henge_address *address);
-/* Some host has this IP address, with any port. */
+/* One of the benchmark's own nodes has this IP address, with any port. */
 bool faults_knows_machine(const struct henge_address *address);
 bool faults_is_up(uint32_t host);
 bool faults_has(uint32_t host, enum sim_action_kind kind);

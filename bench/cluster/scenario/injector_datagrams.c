@@ -1,6 +1,6 @@
 /* bench/cluster/scenario/injector_datagrams.c - faults of datagrams. See injector.h.
  *
- * The sender drops a datagram, and the receiver delays it. An outside member has no injector, so
+ * The sender drops a datagram, and the receiver delays it. A user's process has no injector, so
  * the local node also drops what arrives from it, and delays that by the whole round trip. */
 #include "bench/cluster/scenario/injector.h"
 #include "bench/cluster/scenario/observer.h"
@@ -27,7 +27,7 @@ struct link injector_link(const struct injector *injector, uint32_t endpoint,
                              .in = faults_path(remote, local),
                              .is_down = !faults_is_up(local),
                              .is_receiving_held = !faults_is_receiving(local),
-                             .is_peer_outside = remote == SIM_NOBODY,
+                             .is_peer_outside = remote == SIM_NOBODY || plan_is_server(remote),
                              .is_peer_deaf = faults_has(remote, SIM_DEAF)};
     }
     faults_unlock();

@@ -2,12 +2,12 @@
  *
  * TCP retransmits, so a fault makes a connection wait instead of losing data. It needs both
  * directions, so a one-way partition stalls it too. Only the side that connects knows both hosts,
- * so it applies the faults of the link, unless it is an outside member.
+ * so it applies the faults of the link, unless it is a user's process.
  *
  * A connection carries one request and its reply. The handshake waits for a round trip, and the
  * first write and the first read each wait for one direction. Later bytes are pipelined. */
-#include "bench/cluster/cluster.h"
 #include "bench/cluster/scenario/injector.h"
+#include "bench/cluster/scenario/plan.h"
 #include "io/transport/socket.h"
 #include "tools/sim/engine/sampling.h"
 #include <errno.h>
@@ -27,7 +27,7 @@ static struct injected_stream *state_of(struct injector *injector, uint32_t id) 
 
 static bool is_from_outside(const struct proactor_stream *stream) {
     faults_lock();
-    const bool is_outside = cluster.options.outside > 0 && !faults_knows_machine(&stream->peer);
+    const bool is_outside = plan_has_other_processes() && !faults_knows_machine(&stream->peer);
     faults_unlock();
     return is_outside;
 }
@@ -124,7 +124,7 @@ int __wrap_proactor_stream_socket(struct transport *transport, uint32_t slot,
                                   struct sockaddr_storage *name_out, socklen_t *name_bytes_out) {
     const struct proactor_stream *stream = &transport->streams[slot];
     const int error = __real_proactor_stream_socket(transport, slot, name_out, name_bytes_out);
-    if (error != 0 || cluster.options.outside == 0) {
+    if (error != 0 || !plan_has_other_processes()) {
         return error;
     }
     return socket_prepare_pooled(stream->descriptor,

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "bench/cluster/cluster.h"
 #include "bench/cluster/results/request.h"
+#include "bench/cluster/scenario/engine_rules.h"
 #include "tools/sim/command.h"
 #include "tools/sim/engine/sim_memory.h"
 #include "tools/sim/impact/member_set.h"
@@ -181,6 +182,13 @@ bool plan_load(bool has_nodes, bool (*set)(const char *key, const char *value)) 
         network->delay_random_ns == defaults.network.delay_random_ns) {
         network->delay_ns = network->delay_random_ns = 0;
     }
+    if (options->engine != NULL) {
+        if (!engine_rules_check(&scenario)) {
+            fail("--scenario", scenario.reason);
+            return false;
+        }
+        options->servers = scenario.settings.hosts - scenario.settings.routers.count;
+    }
     options->nodes = scenario.settings.hosts;
     options->configure = configure;
     is_loaded = true;
@@ -240,6 +248,14 @@ void plan_owners(uint64_t *set_out) {
     for (uint32_t host = 0; host < scenario.settings.hosts; host++) {
         member_set_put(set_out, host, plan_is_owner(host));
     }
+}
+
+bool plan_is_server(uint32_t host) {
+    return host != SIM_NOBODY && host >= own_nodes();
+}
+
+bool plan_has_other_processes(void) {
+    return cluster.options.outside > 0 || cluster.options.servers > 0;
 }
 
 uint32_t plan_host_named(const char *name) {

@@ -36,6 +36,10 @@ bool plan_needs_bootstrap(void);
 bool plan_is_owner(uint32_t host);
 /* Writes the set of all owners (member_set.h). */
 void plan_owners(uint64_t *set_out);
+/* Whether the host runs the command of --engine. */
+bool plan_is_server(uint32_t host);
+/* Whether some members are the user's processes, which have no injector. */
+bool plan_has_other_processes(void);
 /* Returns SIM_NOBODY for a member that is not one of the scenario's hosts. */
 uint32_t plan_host_named(const char *name);
 /* The benchmark's clock, in the unit of scenarios. */

@@ -1,6 +1,8 @@
 /* bench/cluster/scenario/recorder.c - see recorder.h. */
 #include "bench/cluster/scenario/recorder.h"
 #include "base/min_max.h"
+#include "bench/cluster/cluster.h"
+#include "bench/cluster/engine/servers.h"
 #include "bench/cluster/scenario/calls.h"
 #include "bench/cluster/scenario/faults.h"
 #include "bench/cluster/scenario/plan.h"
@@ -58,7 +60,7 @@ static bool delivers(const void *context, uint32_t from, uint32_t to) {
 /* As in the simulator, the next action already sees a start or a crash, however long that takes. */
 static bool is_up(const void *context, uint32_t host) {
     (void)context;
-    return calls_has_node(host);
+    return calls_has_node(host) || server_is_running(host);
 }
 
 static bool was_faulty(const void *context, uint32_t host) {
@@ -68,7 +70,7 @@ static bool was_faulty(const void *context, uint32_t host) {
 
 static bool considers_live(const void *context, uint32_t host, uint32_t subject) {
     (void)context;
-    return recorder.hosts[host].statuses[subject] < HENGE_DEAD;
+    return !plan_is_server(host) && recorder.hosts[host].statuses[subject] < HENGE_DEAD;
 }
 
 void recorder_open(void) {
@@ -82,7 +84,8 @@ void recorder_open(void) {
     if (recorder.impact == NULL) {
         sim_no_memory();
     }
-    for (uint32_t i = 0; i < count; i++) {
+    impact_limit_observers(recorder.impact, own_nodes());
+    for (uint32_t i = 0; i < own_nodes(); i++) {
         struct recorded_host *host = &recorder.hosts[i];
         host->statuses = sim_zeroed(count, sizeof(*host->statuses)); /* all ALIVE */
         host->owners = sim_zeroed(member_set_words(count), sizeof(*host->owners));
@@ -173,6 +176,10 @@ void recorder_action(const struct sim_action *action, bool is_end) {
 void recorder_boot(uint32_t host, bool is_end) {
     if (!is_end) {
         recorder.hosts[host].is_leaving = false;
+    }
+    /* A server does not report its generation, but that is at least the time of its start. */
+    if (!is_end && plan_is_server(host)) {
+        recorder.hosts[host].generation = clock_wall_ms();
     }
     detection_boot(recorder.detection, host, is_end);
 }

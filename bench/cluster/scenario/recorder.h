@@ -1,6 +1,7 @@
 /* bench/cluster/scenario/recorder.h - feeds the simulator's measurements from real nodes.
  *
  * It judges observations by the fault table, so pass it all earlier ones before changing that.
+ * The servers of --engine are subjects like any other host, but not observers.
  * Each input takes effect at the time of the last recorder_advance. Main thread only. */
 #ifndef BENCH_CLUSTER_SCENARIO_RECORDER_H
 #define BENCH_CLUSTER_SCENARIO_RECORDER_H

@@ -1,6 +1,8 @@
 /* bench/cluster/scenario/runner.c - see runner.h. */
 #include "bench/cluster/scenario/runner.h"
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/engine/engine.h"
+#include "bench/cluster/engine/servers.h"
 #include "bench/cluster/scenario/calls.h"
 #include "bench/cluster/scenario/faults.h"
 #include "bench/cluster/scenario/outside.h"
@@ -43,6 +45,9 @@ static void send_commands(void) {
         runner.sites->apply(runner.commands, runner.commands_count);
         recorder_applied(runner.commands, runner.commands_count);
         runner.commands_count = 0;
+        for (uint32_t host = own_nodes(); host < cluster.options.nodes; host++) {
+            server_set_paused(host, faults_has(host, SIM_PAUSE));
+        }
     }
 }
 
@@ -99,6 +104,25 @@ static void hint(uint32_t host, uint32_t subject) {
     add_command((struct site_command){.kind = SITE_HINT, .host = host, .subject = subject});
 }
 
+/* A server's machine stays up, because the other servers would see its closed ports anyway. */
+static void request_of_server(const struct sim_action *action, bool is_end, uint32_t host) {
+    if (action->kind == SIM_START || is_end) {
+        if (!server_is_running(host)) {
+            recorder_boot(host, false);
+            (void)server_start(host, action->amount);
+            on_created(host);
+        }
+        return;
+    }
+    if (server_kill(host)) {
+        recorder_boot(host, true);
+        add_command((struct site_command){.kind = SITE_PROCESS_DOWN, .host = host});
+    }
+    if (action->kind == SIM_RESTART && (action->flag & SIM_RESTART_FORGETS)) {
+        server_wipe(host);
+    }
+}
+
 static void request(const struct sim_action *action, bool is_end, uint32_t host) {
     switch (action->kind) {
     case SIM_START:
@@ -135,7 +159,8 @@ static void act(const struct sim_action *action, uint32_t number, bool is_end, u
         return;
     }
     for (uint32_t i = 0; i < action->who.count; i++) {
-        request(action, is_end, action->who.first + i * action->who.step);
+        const uint32_t host = action->who.first + i * action->who.step;
+        (plan_is_server(host) ? request_of_server : request)(action, is_end, host);
     }
 }
 
@@ -188,8 +213,8 @@ static void give_hints(uint64_t elapsed_ns) {
         if (runner.unanswered[host] != SIM_NOBODY) {
             hint(host, runner.unanswered[host]);
         }
-        const bool is_running = faults_is_up(host) && !faults_is_frozen(host);
-        runner.unanswered[host] = is_running ? first_unanswered(host) : SIM_NOBODY;
+        const bool sends = faults_is_up(host) && !faults_is_frozen(host) && !plan_is_server(host);
+        runner.unanswered[host] = sends ? first_unanswered(host) : SIM_NOBODY;
     }
     runner.hint_turns = due;
 }
@@ -214,6 +239,7 @@ static bool iterate(void) {
         const struct event step = event_queue_pop(&runner.steps);
         take_step(&step, now_ns);
     }
+    engine_check();
     give_hints(elapsed_ns);
     send_commands();
     const bool has_calls = calls_step();
@@ -270,7 +296,8 @@ static void prepare(const struct scenario *scenario) {
 
 /* The recorder assumes that all nodes agree at first, so check that once they are observed. */
 static bool form_cluster(void) {
-    if (!outside_prepare() || (plan_needs_bootstrap() && !bootstrap()) || !outside_wait()) {
+    if (!outside_prepare() || (plan_needs_bootstrap() && !bootstrap()) || !outside_wait() ||
+        !engine_open()) {
         return false;
     }
     runner.sites->apply(&(struct site_command){.kind = SITE_OBSERVE}, 1);
@@ -282,7 +309,9 @@ bool scenario_run(const struct sites *sites) {
     struct recording recording;
     runner.sites = sites;
     if (!form_cluster()) {
+        cluster.has_failed = true;
         outside_close();
+        engine_close(NULL);
         return false;
     }
     prepare(plan_scenario());
@@ -290,6 +319,7 @@ bool scenario_run(const struct sites *sites) {
     const uint64_t own_cpu_ns = clock_thread_cpu_ns();
     phase_begin_timed("scenario", (double)plan_scenario()->duration_ns / NS_PER_S);
     scenario_report_open();
+    engine_start_client();
     runner.begin_ns = plan_now_ns();
     play();
     if (plan_scenario()->is_settling && !cluster.has_failed) {
@@ -306,6 +336,7 @@ bool scenario_run(const struct sites *sites) {
     row("scenario: lateness of actions, max", (double)runner.lateness_ns / NS_PER_MS, "ms");
     recorder_close(&recording);
     scenario_report_close(&recording);
+    engine_close(scenario_json());
     free(runner.steps.events);
     free(runner.commands);
     return !cluster.has_failed;

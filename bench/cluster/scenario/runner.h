@@ -3,6 +3,7 @@
  *     runner ---- commands ----> site ---> faults <--- injector (I/O threads)
  *        |   <-- observations --      <--- observer (gossip threads)
  *        +--> calls (thread pool)
+ *        +--> engine (the user's processes)
  *        +--> recorder ---> report
  *
  * docs/benchmarking/scenarios.md is the manual. Main thread only. */

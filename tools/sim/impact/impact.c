@@ -11,7 +11,7 @@ struct impact *impact_create(uint32_t members, uint32_t zones) {
     if (impact == NULL) {
         return NULL;
     }
-    impact->count = members;
+    impact->count = impact->observers = members;
     impact->zones = min_of(zones, members);
     impact->words = member_set_words(members);
     impact->members = calloc(members, sizeof(*impact->members));
@@ -55,6 +55,10 @@ void impact_destroy(struct impact *impact) {
     free(impact);
 }
 
+void impact_limit_observers(struct impact *impact, uint32_t count) {
+    impact->observers = count;
+}
+
 void impact_advance(struct impact *impact, uint64_t now_ns) {
     ASSERT(now_ns >= impact->now_ns);
     const uint64_t elapsed_ns = now_ns - impact->now_ns;
@@ -95,7 +99,7 @@ void impact_truth(struct impact *impact, const struct reach_truth *truth) {
     for (uint32_t s = 0; s < SCOPES; s++) {
         impact->totals[s].observers = 0;
     }
-    for (uint32_t i = 0; i < impact->count; i++) {
+    for (uint32_t i = 0; i < impact->observers; i++) {
         for (uint32_t s = reach_scope_of(&next, i, i); s < SCOPES; s++) {
             impact->totals[s].observers++;
         }
@@ -127,17 +131,19 @@ void impact_start(struct impact *impact, uint32_t observer, const uint64_t *owne
 }
 
 static void finish_scope(const struct impact *impact, uint32_t s, struct impact_scope *scope) {
-    scope->members = impact->totals[s].observers;
+    const uint32_t observers = impact->totals[s].observers;
     scope->rings = distinct_count(&impact->totals[s].rings);
     for (uint32_t i = 0; i < impact->count; i++) {
         const struct impact_tally *tally = &impact->members[i].tally;
         scope->flagged += tally->was_flagged[s];
         scope->dead += tally->was_dead[s];
         scope->left_ring += tally->has_left_ring[s];
-        if (reach_scope_of(&impact->reach, i, i) <= s) {
+        const bool is_in_scope = reach_scope_of(&impact->reach, i, i) <= s;
+        scope->members += is_in_scope;
+        if (is_in_scope && i < impact->observers) {
             scope->rings_per_node = max_of(scope->rings_per_node, tally->rings);
-            scope->keys_moved += tally->keys_moved / scope->members;
-            scope->keys_necessary += tally->keys_necessary / scope->members;
+            scope->keys_moved += tally->keys_moved / observers;
+            scope->keys_necessary += tally->keys_necessary / observers;
         }
     }
 }
@@ -148,7 +154,7 @@ void impact_finish(struct impact *impact, struct impact_result *result_out) {
     for (uint32_t s = 0; s < SCOPES; s++) {
         finish_scope(impact, s, &result.scopes[s]);
     }
-    for (uint32_t i = 0; i < impact->count; i++) {
+    for (uint32_t i = 0; i < impact->observers; i++) {
         result.wrong_rings += impact_rings_is_wrong(impact, i);
     }
     result.absences = impact_absences_count(impact);

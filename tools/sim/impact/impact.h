@@ -19,6 +19,9 @@ struct impact;
 /* Member i is in zone i % zones, and `zones` is at least 1. Returns NULL if out of memory. */
 struct impact *impact_create(uint32_t members, uint32_t zones);
 void impact_destroy(struct impact *impact);
+/* Only the members below `count` are observers. Nothing is known of the others' rings and flags,
+ * and they send no requests. Call this before any input. */
+void impact_limit_observers(struct impact *impact, uint32_t count);
 
 /* Time must not go backwards. */
 void impact_advance(struct impact *impact, uint64_t now_ns);

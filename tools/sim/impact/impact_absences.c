@@ -63,7 +63,8 @@ struct impact_absences impact_absences_count(const struct impact *impact) {
         absences.counted += member->tally.has_absence;
         absences.false_all += member->tally.has_false_absence;
         absences.false_majority += member->tally.has_healthy_absence;
-        absences.missed += member->owes_absence && impact->reach.members[i].is_owner &&
+        absences.missed += i < impact->observers && member->owes_absence &&
+                           impact->reach.members[i].is_owner &&
                            reach_in_majority(&impact->reach, i);
     }
     return absences;

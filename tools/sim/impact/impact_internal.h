@@ -84,6 +84,7 @@ struct request_meter {
 
 struct impact {
     uint32_t count, zones;
+    uint32_t observers;                 /* the first members, and normally all of them */
     size_t words;                       /* of a set */
     uint64_t now_ns, truth_ns, ring_ns; /* the last two: when each last changed */
     struct reach reach, spare_reach;

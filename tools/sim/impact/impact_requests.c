@@ -99,7 +99,7 @@ static struct request_shares shares_at(const struct impact *impact, uint32_t obs
 
 static struct request_sums sum_observers(struct impact *impact) {
     struct request_sums sums = {0};
-    for (uint32_t i = 0; i < impact->count; i++) {
+    for (uint32_t i = 0; i < impact->observers; i++) {
         struct impact_member *member = &impact->members[i];
         if (impact->reach.members[i].state != REACH_WORKING) {
             continue;

@@ -66,7 +66,7 @@ static void credit(struct impact *impact, uint32_t observer) {
 }
 
 void impact_rings_credit(struct impact *impact) {
-    for (uint32_t i = 0; i < impact->count; i++) {
+    for (uint32_t i = 0; i < impact->observers; i++) {
         credit(impact, i);
     }
 }
@@ -74,7 +74,7 @@ void impact_rings_credit(struct impact *impact) {
 void impact_rings_compare(struct impact *impact) {
     for (uint32_t s = 0; s < SCOPES; s++) {
         bool disagrees = false;
-        for (uint32_t i = 0; i < impact->count && !disagrees; i++) {
+        for (uint32_t i = 0; i < impact->observers && !disagrees; i++) {
             const uint32_t leader = impact->reach.members[i].group[s];
             disagrees = leader != REACH_NONE &&
                         impact->members[leader].ring_hash != impact->members[i].ring_hash;

@@ -58,7 +58,7 @@ static void recount(struct impact *impact) {
     census->snapshot =
         (struct impact_snapshot){.observers = impact->totals[SCOPE_REACHABLE].observers};
     census->is_valid = true;
-    for (uint32_t i = 0; i < impact->count; i++) {
+    for (uint32_t i = 0; i < impact->observers; i++) {
         impact_census_flags(impact, i, 1);
         impact_census_ring(impact, i, 1);
     }
