@@ -26,6 +26,7 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <type_traits>
 
 namespace henge {
 
@@ -348,16 +349,26 @@ class section {
         return henge_view_route_many(view, hashes, count, replicas, routes_out);
     }
 
+    static henge_key key_of(std::string_view key) noexcept {
+        return {key.data(), key.size()};
+    }
+
     template <typename Lookup, typename Keys, typename Result>
     henge_status in_batches(Lookup look_up, const Keys &keys, std::size_t replicas,
                             Result *results_out) const noexcept {
+        /* A key that is computed on access lives only as long as `first`. */
+        using Key = decltype(keys[0]);
+        constexpr bool are_stored = std::is_reference_v<Key> || std::is_pointer_v<Key> ||
+                                    std::is_same_v<Key, std::string_view>;
+        constexpr std::size_t step = are_stored ? batch_keys : 1;
         henge_status status = HENGE_OK;
-        for (std::size_t at = 0; at < std::size(keys) && status == HENGE_OK; at += batch_keys) {
-            const std::size_t count = (std::min)(batch_keys, std::size(keys) - at);
-            henge_key batch[batch_keys];
-            for (std::size_t i = 0; i < count; i++) {
-                const std::string_view key = keys[at + i];
-                batch[i] = {key.data(), key.size()};
+        for (std::size_t at = 0; at < std::size(keys) && status == HENGE_OK; at += step) {
+            const std::size_t count = (std::min)(step, std::size(keys) - at);
+            const auto &first = keys[at];
+            henge_key batch[step];
+            batch[0] = key_of(first);
+            for (std::size_t i = 1; i < count; i++) {
+                batch[i] = key_of(keys[at + i]);
             }
             status = look_up(seen, batch, count, replicas, results_out + at, nullptr);
         }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <chrono>
 #include <iostream>
+#include <string>
 #include <thread>
 
 static bool await_majority(const henge::node &node, bool expected) {
@@ -26,6 +27,32 @@ static bool is_the_only_owner(const henge::node &node) {
     });
 }
 
+/* Like a view that transforms numbers into strings: each key is a temporary. */
+struct computed_keys {
+    static constexpr std::size_t count = 40;
+    static std::size_t size() {
+        return count;
+    }
+    std::string operator[](std::size_t i) const {
+        return "a key that is too long to be stored inside its string: " + std::to_string(i);
+    }
+};
+
+static bool routes_computed_keys(const henge::node &node) {
+    henge::reader reader(node, "main");
+    const henge::section now(reader);
+    const computed_keys keys;
+    henge_route routes[computed_keys::count];
+    henge::require(now.route_many(keys, 3, routes), "route_many");
+    for (std::size_t i = 0; i < computed_keys::count; i++) {
+        const std::string key = keys[i];
+        if (routes[i].hash != henge_ring_hash(key.data(), key.size())) {
+            return false;
+        }
+    }
+    return true;
+}
+
 int main() try {
     henge::config config;
     config.set("name", "alone").set("bind", "127.0.0.1:0").set("insecure", "yes");
@@ -35,6 +62,9 @@ int main() try {
     }
     if (!is_the_only_owner(node)) {
         throw std::runtime_error("locate_all does not find the only member");
+    }
+    if (!routes_computed_keys(node)) {
+        throw std::runtime_error("route_many hashes computed keys wrongly");
     }
     if (node.prepare_restart(0) || !node.prepare_restart(60000)) {
         throw std::runtime_error("prepare_restart does not report whether it has waited");
