@@ -48,6 +48,10 @@ bool own_record_create(struct membership *membership, const struct membership_se
     struct record_fields fields = *settings->self;
     load_shedding_init(&membership->load_shedding, &fields);
     place_init(&membership->place, state, settings);
+    /* Others take any JOINING record without choices for one that is in the queue. */
+    if (membership->place.awaits_data && state->settings.inherits_placement) {
+        (void)place_must_choose_tokens(&membership->place, state);
+    }
     membership->is_generation_of_clock = fields.generation <= state->settings.wall_ms;
     if (fields.generation < state->settings.wall_ms) {
         fields.generation = state->settings.wall_ms;

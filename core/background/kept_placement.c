@@ -19,8 +19,10 @@ static uint64_t salt_hash(const struct henge_config *config) {
 
 static bool has_keys_to_keep(const struct henge_node *node) {
     const struct ring_settings *ring = &node->files.ring;
-    return node->config.ring_policy == HENGE_RING_POLICY_STORAGE &&
-           (ring->has_weight ? ring->weight : node->config.weight) > 0;
+    const bool has_weight = (ring->has_weight ? ring->weight : node->config.weight) > 0;
+    /* A member whose weight has dropped to 0 has its place until it has handed off its data. */
+    const bool may_hand_off = node->config.ring_await_data != 0 && node->files.placement.has_place;
+    return node->config.ring_policy == HENGE_RING_POLICY_STORAGE && (has_weight || may_hand_off);
 }
 
 /* A data_dir of an older release has version 0. An empty one has no placement to change. */
@@ -80,9 +82,10 @@ static void apply_default_tokens(const struct henge_node *node, struct record_fi
                                  struct membership_settings *settings) {
     const struct henge_config *config = &node->config;
     const struct saved_placement *saved = &node->files.placement;
-    settings->chooses_tokens_first = has_keys_to_keep(node) && config->ring_await_data != 0 &&
-                                     node->files.is_unused && config->topology_store[0] == '\0';
-    settings->has_token_choices = settings->chooses_tokens_first;
+    /* A predecessor may have chosen, whether or not this process would. */
+    settings->has_token_choices = config->ring_await_data != 0 && config->topology_store[0] == '\0';
+    settings->chooses_tokens_first =
+        settings->has_token_choices && has_keys_to_keep(node) && node->files.is_unused;
     if (saved->has_place) {
         self->choices = saved->tokens.choices;
         self->choices_bytes = saved->tokens.choices_bytes;
@@ -119,10 +122,12 @@ void kept_placement_collect(const struct henge_node *node, struct saved_placemen
     const bool is_storage = gossip->settings.ring_removal_delay_ns == UNTIL_REMOVED;
     /* Tokens that were chosen by default are saved nowhere else, so they outlive the policy. */
     const bool has_default_tokens = gossip->settings.token_choices == 0 && own.choices_bytes > 0;
+    const struct member *self = membership_member(gossip->membership, 0);
+    /* During a handoff, the record shows the last weight. */
+    const bool has_weight = own.weight > 0 || self->record->weight > 0;
     /* A managed topology records the placement itself. */
-    const bool has_place = (is_storage || has_default_tokens) && own.weight > 0 &&
-                           gossip->topology == NULL &&
-                           membership_member(gossip->membership, 0)->status != HENGE_LEFT;
+    const bool has_place = (is_storage || has_default_tokens) && has_weight &&
+                           gossip->topology == NULL && self->status != HENGE_LEFT;
     /* Until it has joined, a member may yet take over a predecessor's placement. */
     const bool is_final = counter_get(&gossip->counters.is_joined) != 0 &&
                           !membership_is_choosing_tokens(gossip->membership);

@@ -86,6 +86,16 @@ static enum henge_status make_active(struct gossip_node *node, const uint8_t *ch
     return set_payload(node, &fields, choices, choices_bytes, now_ns);
 }
 
+/* Ends this node's turn in the queue. If it stays JOINING, its record has to show that (has_tokens),
+ * and another candidate for one virtual node is as random as the first. */
+static enum henge_status leave_queue(struct gossip_node *node, const uint8_t *choices,
+                                     uint8_t choices_bytes, uint64_t now_ns) {
+    static const uint8_t second_candidate = 1;
+    return choices_bytes == 0 && membership_is_awaiting_data(node->membership)
+               ? make_active(node, &second_candidate, 1, now_ns)
+               : make_active(node, choices, choices_bytes, now_ns);
+}
+
 /* Lists the members of the next ring, except those that have yet to choose. */
 static size_t gather_owners(const struct ring_source *source, struct ring_member *members) {
     const size_t all = ring_source_gather_table(source, HENGE_RING_NEXT, members);
@@ -158,9 +168,9 @@ static enum henge_status choose_and_be_active(struct gossip_node *node, uint64_t
     uint8_t bytes = 0;
     const enum henge_status status = choose(node, &self, 0, now_ns, choices, &bytes);
     if (status == HENGE_INVALID) { /* too many points for a ring, so the gaps are not known */
-        return make_active(node, NULL, 0, now_ns);
+        return leave_queue(node, NULL, 0, now_ns);
     }
-    return status == HENGE_OK ? make_active(node, choices, bytes, now_ns) : status;
+    return status == HENGE_OK ? leave_queue(node, choices, bytes, now_ns) : status;
 }
 
 /* Tokens of new virtual nodes are chosen, unless they were chosen before. */
@@ -208,16 +218,17 @@ void gossip_tokens_rings_published(struct gossip_node *node) {
     node->tokens.was_choosing = membership_is_choosing_tokens(node->membership);
 }
 
-/* By default, a node chooses only while it has no data, and only if its record decides its keys. */
-static bool forgoes_choice(const struct gossip_node *node) {
-    return node->settings.token_choices == 0 &&
+/* By default, a node chooses only while it has no data, and only if its record decides its keys.
+ * The same goes for a founder, which is in the queue only in case others join before it has any. */
+static bool forgoes_choice(const struct gossip_node *node, enum membership_join_state state) {
+    return (node->settings.token_choices == 0 || state == JOIN_IDLE) &&
            (!membership_is_awaiting_data(node->membership) || node->installed != NULL);
 }
 
 /* Chooses if that is due, and otherwise sets tokens.due_ns. */
 static enum henge_status select_tokens(struct gossip_node *node, enum membership_join_state state,
                                        uint64_t now_ns) {
-    if (state == JOIN_REFUSED || forgoes_choice(node)) {
+    if (state == JOIN_REFUSED || forgoes_choice(node, state)) {
         return make_active(node, NULL, 0, now_ns);
     }
     if (now_ns < node->tokens.from_ns) {
@@ -225,7 +236,8 @@ static enum henge_status select_tokens(struct gossip_node *node, enum membership
         return HENGE_OK;
     }
     const struct joiners joiners = count_joiners(node);
-    if (state == JOIN_DONE && joiners.ahead <= joiners.owners / WINDOW_DIVISOR &&
+    const bool knows_members = state == JOIN_DONE || state == JOIN_IDLE;
+    if (knows_members && joiners.ahead <= joiners.owners / WINDOW_DIVISOR &&
         joiners.ahead <= joiners.others / WINDOW_DIVISOR) {
         return choose_and_be_active(node, now_ns);
     }
@@ -239,9 +251,11 @@ static enum henge_status select_tokens(struct gossip_node *node, enum membership
         node->tokens.due_ns = node->tokens.until_ns;
         return HENGE_OK;
     }
+    if (!knows_members) { /* it may yet turn out to have a predecessor with these tokens */
+        return make_active(node, NULL, 0, now_ns);
+    }
     const bool is_join_burst = joiners.others > joiners.owners / CONCURRENT_DIVISOR;
-    return is_join_burst || state != JOIN_DONE ? make_active(node, NULL, 0, now_ns)
-                                               : choose_and_be_active(node, now_ns);
+    return is_join_burst ? leave_queue(node, NULL, 0, now_ns) : choose_and_be_active(node, now_ns);
 }
 
 void gossip_tokens_init(struct gossip_node *node) {
@@ -259,7 +273,8 @@ void gossip_tokens_step(struct gossip_node *node, uint64_t now_ns) {
     }
     bool is_alone = gossip_node_membership(node).alive <= 1;
     if (node->tokens.from_ns == 0) {
-        if (state == JOIN_IN_PROGRESS && is_alone && !forgoes_choice(node)) {
+        const bool expects_peers = state == JOIN_IN_PROGRESS || state == JOIN_IDLE;
+        if (expects_peers && is_alone && !forgoes_choice(node, state)) {
             return; /* JOINING or not, it owns everything */
         }
         node->tokens.from_ns = now_ns + membership_dissemination_bound_ns(membership);

@@ -60,8 +60,10 @@ static uint64_t settle(void) {
 }
 
 static uint64_t start_all(void) {
-    for (int i = 0; i < MEMBERS; i++) {
-        stores_start(i, i == 0 ? -1 : 0);
+    stores_start(0, -1);
+    stores_run(2 * SECOND);
+    for (int i = 1; i < MEMBERS; i++) {
+        stores_start(i, 0);
     }
     return settle();
 }
@@ -73,11 +75,65 @@ static uint64_t restart_all(void) {
     return start_all();
 }
 
-Test(default_tokens, are_chosen_by_all_but_the_first_member) {
+Test(default_tokens, are_chosen_by_all_but_a_member_that_creates_the_store_alone) {
     (void)start_all();
     for (int i = 0; i < MEMBERS; i++) {
         cr_assert_eq(look(i).has_chosen, i > 0, "h%d", i);
     }
+}
+
+enum { FOUNDERS = 12, ZONES = 3 };
+
+/* The fullest member's replicas, in percent of the mean. */
+static int peak_load_percent(void) {
+    enum { KEYS = 200000 };
+    struct henge_reader *reader;
+    const struct henge_view *view;
+    int replicas[HOSTS_MAX] = {0}, most = 0;
+    cr_assert_eq(henge_reader_create(hosts[0].node, "test", &reader), HENGE_OK);
+    henge_reader_begin(reader, &view);
+    for (int key = 0; key < KEYS; key++) {
+        struct henge_route route;
+        if (henge_view_route(view, henge_ring_hash(&key, sizeof(key)), 3, &route) != HENGE_OK) {
+            cr_assert_fail("the ring is empty");
+        }
+        for (uint32_t i = 0; i < route.owners_count; i++) {
+            const int count = ++replicas[route.owners[i].slot];
+            most = count > most ? count : most;
+        }
+    }
+    henge_reader_end(reader);
+    henge_reader_destroy(reader);
+    return most * FOUNDERS * 100 / (3 * KEYS);
+}
+
+/* The names decide the order of the queue, and so where in it the first member is. */
+static void found_store(const char *prefix) {
+    stores_initializes[0] = false;
+    for (int i = 0; i < FOUNDERS; i++) {
+        char text[16];
+        (void)snprintf(text, sizeof(text), "%s%d", prefix, i);
+        set(i, "name", text);
+        (void)snprintf(text, sizeof(text), "z%d", i % ZONES);
+        set(i, "zone", text);
+        set(i, "vnodes", "100");
+        stores_start(i, i == 0 ? -1 : 0);
+    }
+    stores_run(SECOND);
+    cr_assert_eq(henge_transfers_initialize(stores[0][0].transfers), HENGE_OK);
+    stores_run(20 * SECOND);
+    for (int i = 0; i < FOUNDERS; i++) {
+        cr_assert(look(i).is_active && look(i).has_chosen, "%s%d", prefix, i);
+    }
+    cr_assert_leq(peak_load_percent(), 105);
+}
+
+Test(default_tokens, are_chosen_by_all_founders_if_the_store_is_created_after_they_start) {
+    found_store("kv-");
+}
+
+Test(default_tokens, are_chosen_by_founders_with_other_names) {
+    found_store("s");
 }
 
 Test(default_tokens, are_not_chosen_unless_every_condition_holds) {
@@ -141,6 +197,39 @@ Test(default_tokens, a_replacement_keeps_the_place_whether_it_was_chosen_or_not)
     replace_in_place(LAST);
     replace_in_place(0);
     cr_assert_eq(restart_all(), ring);
+}
+
+Test(default_tokens, a_replacement_keeps_the_place_at_its_second_start) {
+    set_all("ring.placement_version", "1");
+    const uint64_t ring = start_all();
+    stores_stop(LAST);
+    stores_wipe(LAST);
+    cr_assert_eq(host_start(LAST), HENGE_OK);
+    stores_run(SECOND);
+    host_stop(LAST);
+    stores_start(LAST, 1);
+    cr_assert_eq(settle(), ring);
+}
+
+Test(default_tokens, survive_restarts_and_a_lost_disk_during_the_handoff_after_weight_0) {
+    (void)start_all();
+    for (int i = 0; i < MEMBERS; i++) {
+        stores[i][0].is_stuck = true;
+    }
+    cr_assert_eq(henge_node_set_weight(hosts[LAST].node, 0), HENGE_OK);
+    stores_run(5 * SECOND);
+    cr_assert_not(look(LAST).is_active);
+    const uint64_t ring = look(1).ring;
+    set(LAST, "weight", "0");
+    for (int restart = 0; restart < 3; restart++) {
+        stores_stop(LAST);
+        if (restart == 2) {
+            stores_wipe(LAST);
+        }
+        stores_start(LAST, 1);
+        stores_run(5 * SECOND);
+        cr_assert_eq(look(1).ring, ring, "restart %d", restart);
+    }
 }
 
 Test(default_tokens, a_switch_from_the_cache_policy_moves_no_key_even_with_damaged_files) {
