@@ -139,6 +139,7 @@ enum mutant {
     MUTANT_REFETCHES_EVERYTHING,
     MUTANT_STORE_CREATES_ITSELF,
     MUTANT_STORES_MERGE_COMPLETE,
+    MUTANT_STRAY_LIST_OFFERED,
     /* One for each rule of has_quorum_writes; tests/unit/transfers/test_quorum_writes.c. */
     MUTANT_CLAIM_UNCHECKED,
     MUTANT_RETIRED_BEFORE_REFILL,
@@ -150,6 +151,8 @@ enum mutant {
     MUTANT_WEIGHT_DROPS_BEFORE_HANDOFF,
     MUTANT_DISK_COUNTER_IGNORED,
     MUTANT_COUNTER_SENT_UNSYNCED,
+    MUTANT_PROVISIONAL_RANGE_KEPT,
+    MUTANT_UNPOLLED_RINGS_IGNORED,
     /* What a store requires of its data_dir; tests/unit/transfers/test_directories.c. */
     MUTANT_DATA_DIR_OPTIONAL,
     MUTANT_DIRECTORY_SHARED,

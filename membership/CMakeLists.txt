@@ -16,7 +16,7 @@ henge_room(membership
         owners/own_side.c owners/owner_removals.c owners/owners.c
         owners/quorum_check.c owners/removal_plan.c owners/repair.c owners/replacements.c
         owners/saved_votes.c owners/saving.c owners/storage_policy.c owners/verify.c
-        owners/dead_joiners.c owners/versions.c owners/vote_release.c
+        owners/dead_joiners.c owners/stray.c owners/versions.c owners/vote_release.c
         protocol/dissemination/anti_entropy.c protocol/dissemination/broadcast.c
         protocol/dissemination/comparison.c protocol/dissemination/death_times.c
         protocol/dissemination/gossip.c protocol/dissemination/gossip_send.c
@@ -48,7 +48,7 @@ henge_room(membership
         state/forgetting.c state/installed_ring.c state/isolation.c state/leave_proof.c state/member_interning.c
         state/merge.c state/missing.c state/node_state.c state/owner_list.c
         state/precedence.c state/record.c state/record_marks.c
-        state/record_store.c state/reporter_limits.c state/suspicion.c
+        state/record_store.c state/reporter_limits.c state/store_marker.c state/suspicion.c
         state/suspicion_scan.c state/table.c state/targets.c
         state/tombstones.c state/topology_blob.c
         wire/byte_delta.c wire/owners_wire.c wire/probe_wire.c wire/ring_wire.c wire/wire.c

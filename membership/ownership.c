@@ -26,12 +26,18 @@ static void seek(void *context, const struct former_peer *peer) {
     partition_healing_former_add(&membership->partition_healing, &membership->state, peer);
 }
 
+static void give_up_place(void *context) {
+    struct membership *membership = context;
+    place_undo_resumption(&membership->place, &membership->state);
+}
+
 bool ownership_create(struct membership *membership) {
     const struct owners_host host = {.context = membership,
                                      .merge = merge,
                                      .apply = apply,
                                      .forget = forget,
                                      .seek = seek,
+                                     .give_up_place = give_up_place,
                                      .pulls = &membership->anti_entropy.pulls};
     membership->owners = owners_create(&membership->state, &host);
     return membership->owners != NULL;

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The fields of a store's marker, as core/node/stores/store_marker.h documents them. */
+/* The fields of a store's marker, as membership/state/store_marker.h documents them. */
 enum { FIELD_ROLE = 0, FIELD_REPLICAS = 5 };
 
 static unsigned long marker_field(const char *marker, int index) {

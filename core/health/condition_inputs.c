@@ -5,7 +5,7 @@
 #include "core/health/down_members.h"
 #include "core/node/gossip_drivers.h"
 #include "core/node/rings/ring_policy.h"
-#include "core/node/stores/store_marker.h"
+#include "membership/state/store_marker.h"
 #include "core/runtime/runtime_internal.h"
 #include "core/health/zone_balance.h"
 #include "membership/state/record_marks.h"

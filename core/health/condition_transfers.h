@@ -1,6 +1,6 @@
 /* core/health/condition_transfers.h - the rule of data_incomplete, and the transfers' metrics.
  *
- * Both are derived from the markers in the newest view (core/node/stores/store_marker.h), so a
+ * Both are derived from the markers in the newest view (membership/state/store_marker.h), so a
  * member that stores nothing reports them too. Gossip thread only. */
 #ifndef CORE_HEALTH_CONDITION_TRANSFERS_H
 #define CORE_HEALTH_CONDITION_TRANSFERS_H

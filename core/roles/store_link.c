@@ -251,6 +251,7 @@ static bool report_conditions(struct henge_node *node) {
     static const enum condition_id ids[STORE_CONDITIONS] = {
         [STORE_HANDOFF_STALLED] = CONDITION_HANDOFF_STALLED,
         [STORE_NOT_INITIALIZED] = CONDITION_DATA_NOT_INITIALIZED,
+        [STORE_STORES_DIFFER] = CONDITION_STORES_DIFFER,
         [STORE_HOLDERS_MISSING] = CONDITION_HOLDERS_MISSING,
         [STORE_DISK_REFUSED] = CONDITION_DISK_REFUSED};
     bool has_memory = true;

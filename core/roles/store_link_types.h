@@ -4,7 +4,7 @@
 #define CORE_ROLES_STORE_LINK_TYPES_H
 
 #include "base/memory.h"
-#include "core/node/stores/store_marker.h"
+#include "membership/state/store_marker.h"
 #include "henge/conditions.h"
 #include "henge/node.h"
 #include <stdatomic.h>
@@ -52,6 +52,7 @@ enum store_condition {
     STORE_HOLDERS_MISSING,
     STORE_DISK_REFUSED,
     STORE_NOT_INITIALIZED,
+    STORE_STORES_DIFFER,
     STORE_CONDITIONS
 };
 

@@ -18,6 +18,8 @@ struct owners_host {
     void (*forget)(void *context, uint32_t slot);
     /* Keeps contacting a dead owner that is not in the table. */
     void (*seek)(void *context, const struct former_peer *peer);
+    /* Gives up a place in the ring that a peer has offered to this process. */
+    void (*give_up_place)(void *context);
     struct pulls *pulls;
 };
 

@@ -4,7 +4,7 @@
 #include "membership/state/owner_list.h"
 
 void own_side_init(struct own_side *side) {
-    const struct standing alone = {.has_majority = true, .lost_ns = TIME_NEVER};
+    const struct group_side alone = {.has_majority = true, .lost_ns = TIME_NEVER};
     *side = (struct own_side){.cluster = alone, .role = alone, .history.current = SIDE_MAJORITY};
 }
 
@@ -45,13 +45,13 @@ struct head_count own_side_head_count(const struct own_side *side, const struct 
     return (struct head_count){reached, count.suspect + count.alive - reached, count.missing};
 }
 
-static uint64_t belief_deadline(const struct standing *standing, const struct node_state *state) {
+static uint64_t belief_deadline(const struct group_side *standing, const struct node_state *state) {
     return standing->has_majority && standing->lost_ns != TIME_NEVER
                ? standing->lost_ns + SILENT_PERIODS * state->settings.probe_period_ns
                : TIME_NEVER;
 }
 
-static enum side update_standing(struct standing *standing, const struct node_state *state,
+static enum side update_standing(struct group_side *standing, const struct node_state *state,
                                  enum group group, const struct sample *sample) {
     const enum side side = side_in(state, group, sample);
     if (side != SIDE_MINORITY) {
@@ -186,7 +186,7 @@ static bool contradicts_table(const struct quorum_check *check, const struct nod
     return side_in(state, group, check->result) != SIDE_MAJORITY && count.silent > 0 && !is_reached;
 }
 
-static void start_check(struct standing *standing, struct node_state *state, enum group group,
+static void start_check(struct group_side *standing, struct node_state *state, enum group group,
                         enum quorum_check_kind kind, bool has_new_evidence) {
     /* A node that is about to give up its claim gets a last chance, which cannot wait. */
     if (kind == QUORUM_CHECK_REPEAT && belief_deadline(standing, state) != TIME_NEVER) {
@@ -253,7 +253,8 @@ bool own_side_wants_watermark(const struct own_side *side, const struct node_sta
            quorum_check_wants_watermark(&side->role.quorum_check, state);
 }
 
-static uint64_t standing_deadline(const struct standing *standing, const struct node_state *state) {
+static uint64_t standing_deadline(const struct group_side *standing,
+                                  const struct node_state *state) {
     return time_earlier(quorum_check_deadline(&standing->quorum_check, state),
                         belief_deadline(standing, state));
 }

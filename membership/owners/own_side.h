@@ -15,7 +15,7 @@
 #include "membership/rules/verdict.h"
 
 /* This node's position in one group. */
-struct standing {
+struct group_side {
     struct quorum_check quorum_check;
     /* Follows the side, but survives SILENT_PERIODS in a minority, since a suspicion or a brief
      * outage may be all that there is to it. */
@@ -24,7 +24,7 @@ struct standing {
 };
 
 struct own_side {
-    struct standing cluster, role;
+    struct group_side cluster, role;
     struct side_history history; /* in the whole cluster */
     uint64_t renewed_ns;         /* when the quorum checks were last started or discarded */
     uint64_t unverified_ns;      /* when it last lacked a majority; 0 once its return is verified */

@@ -3,6 +3,7 @@
 #include "base/min_max.h"
 #include "base/mutant.h"
 #include "membership/owners/owners_internal.h"
+#include "membership/owners/stray.h"
 #include "membership/owners/vote_release.h"
 
 /* The table's listener. */
@@ -31,6 +32,7 @@ static void after_change(void *context, const struct member_change *change) {
     const bool is_candidate = may_be_substitute(owners, change);
     owner_list_follow(&owners->list, state, change);
     replacements_follow(&owners->replacements, &owners->list, state, change, is_candidate);
+    stray_follow(owners, change);
 }
 
 static void on_tombstone(void *context, const struct update *update) {
@@ -91,6 +93,7 @@ static bool meets_cluster(const struct owners *owners, const struct owners_conte
 }
 
 void owners_step(struct owners *owners, const struct owners_context *context) {
+    stray_step(owners);
     if (meets_cluster(owners, context)) {
         owners->met_ns = owners->state->now_ns;
         majority_fetch(owners);
@@ -125,6 +128,7 @@ void owners_heard(struct owners *owners, uint64_t sender) {
 }
 
 void owners_receive(struct owners *owners, struct incoming_message *incoming) {
+    stray_step(owners);
     repair_receive(owners, incoming);
 }
 

@@ -7,6 +7,7 @@
  *     storage_policy.c  which dead members stay in the ring
  *     vote_release.c    when a removed member stops counting
  *     saving.c          saves and restores the list
+ *     stray.c           gives up a saved list that is another store's
  *     verify.c          the invariants */
 #ifndef MEMBERSHIP_OWNERS_OWNERS_INTERNAL_H
 #define MEMBERSHIP_OWNERS_OWNERS_INTERNAL_H
@@ -46,6 +47,13 @@ struct vote_release {
     bool is_permitted; /* the member holds no data */
 };
 
+/* The store that the saved records name (state/store_marker.h). */
+struct stray {
+    uint64_t origin; /* 0: there is none, or the list has had a majority or been given up */
+    uint32_t role_id, name_id;
+    bool has_new_rival;
+};
+
 struct owners {
     struct node_state *state;
     struct owners_host host;
@@ -56,6 +64,7 @@ struct owners {
     struct expiry expiry;
     struct owner_removals removals;
     struct vote_release release;
+    struct stray stray;
     struct saved_votes *saved;           /* NULL once this node is informed */
     uint64_t members_digest, changed_ns; /* of the owners; when that last changed */
     bool has_saved_ring; /* its version also covers the members that are restored with it */

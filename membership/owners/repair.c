@@ -9,6 +9,7 @@
 #include "membership/owners/list_merge.h"
 #include "membership/owners/list_pages.h"
 #include "membership/owners/owners_internal.h"
+#include "membership/owners/stray.h"
 #include "membership/owners/vote_release.h"
 #include "membership/owners/versions.h"
 #include "membership/state/dead_owners.h"
@@ -151,6 +152,9 @@ static void note_rank(struct owners *owners, enum list_rank rank) {
 static void receive_request(struct owners *owners, const struct incoming_message *incoming,
                             const struct wire_owners *request) {
     struct node_state *state = owners->state;
+    if (stray_hides_list(owners, incoming->header.source_name_hash)) {
+        return;
+    }
     const struct list_summary own = summarize(owners), *peer = &request->summary;
     const enum side side = own_side_stated(&owners->side);
     const struct wire_owners page = {.summary = own,

@@ -5,6 +5,7 @@
 #include "membership/protocol/exchange/snapshot.h"
 #include "membership/owners/owners.h"
 #include "membership/owners/owners_internal.h"
+#include "membership/owners/stray.h"
 #include "membership/state/dead_owners.h"
 #include "membership/state/saved_owners.h"
 
@@ -17,7 +18,7 @@ static bool is_saved(const struct node_state *state, uint32_t slot) {
                                         : dead_owner_is_listed(state, slot));
 }
 
-/* Covers what a restart depends on. Metadata changes often, and an old copy of it does no harm. */
+/* Covers what a restart depends on. Other metadata changes often, and may be out of date. */
 static uint64_t hash_of(const struct member *member) {
     const struct record *record = member->record;
     const size_t labels_bytes = (size_t)(record_zone(record) - record->name) + record->zone_bytes;
@@ -25,6 +26,7 @@ static uint64_t hash_of(const struct member *member) {
                              (uint64_t)record->ring_state << 8 | member->is_removed;
     uint64_t hash = hash64_seeded(record->name, labels_bytes, numbers);
     hash = hash64_pair(hash, dead_owner_generation(member));
+    hash = hash64_pair(hash, stray_origins_digest(record));
     hash = hash64_seeded(record_choices(record), record->choices_bytes, hash);
     return hash64_seeded(&record->address, sizeof(record->address), hash);
 }
@@ -186,6 +188,9 @@ static bool restore(struct owners *owners, struct update update, struct record_f
     update.known = record_store_get(state->store, fields);
     if (update.known == NULL) {
         return false;
+    }
+    if (is_awaited) {
+        stray_restored(owners, update.known);
     }
     const struct merge_result result = merge_update(state, &update, fields, MERGE_SYNC, 0);
     record_release(state->store, update.known);

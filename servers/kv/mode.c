@@ -123,7 +123,7 @@ static void describe_disagreement(const struct cluster *cluster, const char *pee
 }
 
 /* Returns 0 if the member is not in gossip mode. One of 0.7.0 shows its number only in the marker
- * of its transfers, as the sixth field (core/node/stores/store_marker.h). */
+ * of its transfers, as the sixth field (membership/state/store_marker.h). */
 static size_t copies_of(const struct henge_member *member) {
     const char *text = henge_member_metadata_get(member, COPIES_KEY);
     if (text == NULL) {

@@ -137,6 +137,17 @@ static void stop_using_data(struct henge_transfers *transfers) {
     fetches_cancel_all(transfers);
 }
 
+/* Returns whether the ruling is that of a member of another store. */
+static bool is_disowned(const struct henge_transfers *transfers) {
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        if (peer->is_foreign && peer->testimony.finding == transfers->admission.ruling) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void decide_admission(struct henge_transfers *transfers, const struct ballot *ballot) {
     struct own_disk *disk = &transfers->disk;
     const enum finding ruling = transfers->admission.ruling;
@@ -149,9 +160,11 @@ static void decide_admission(struct henge_transfers *transfers, const struct bal
     /* A disk that has never been an owner has only copies, so no operator has to decide, unless
      * they are another store's. */
     if ((ruling == FINDING_RETIRED && !MUTANT(RETIRED_DISK_READMITTED)) ||
-        (is_forgotten && !disk->was_owner && !transfers->roster.has_foreigners)) {
+        (is_forgotten && !disk->was_owner && transfers->roster.foreign_origin == ORIGIN_NONE)) {
         discard(transfers);
     } else if (ruling == FINDING_EVICTED || ruling == FINDING_SUPERSEDED || is_forgotten) {
+        transfers->admission.refused_by =
+            is_disowned(transfers) ? transfers->roster.foreign_origin : 0;
         refuse(transfers, ruling == FINDING_SUPERSEDED);
     } else if (has_gone_back(transfers)) {
         refuse(transfers, true);

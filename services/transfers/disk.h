@@ -20,7 +20,7 @@
 #ifndef SERVICES_TRANSFERS_DISK_H
 #define SERVICES_TRANSFERS_DISK_H
 
-#include "core/node/stores/store_marker.h"
+#include "membership/state/store_marker.h"
 #include "services/transfers/ranges.h"
 #include "services/transfers/schedule.h"
 

@@ -1,5 +1,5 @@
 /* services/transfers/marker.h - reads the markers of the stores of one role, and pairs them with
- * this node's. core/node/stores/store_marker.h has their format. Any thread.
+ * this node's. membership/state/store_marker.h has their format. Any thread.
  *
  * If the application's metadata leaves no space for them, a node's markers are *unlisted*: its
  * record has only henge.arrived. Every change of a marker still raises the record's payload

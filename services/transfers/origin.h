@@ -12,7 +12,7 @@
 #ifndef SERVICES_TRANSFERS_ORIGIN_H
 #define SERVICES_TRANSFERS_ORIGIN_H
 
-#include "core/node/stores/store_marker.h"
+#include "membership/state/store_marker.h"
 
 /* The live members of one store whose disks have been accepted. */
 struct origin_tally {

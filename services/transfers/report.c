@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "core/health/condition_text.h"
 #include "services/transfers/transfers_internal.h"
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -162,6 +163,15 @@ static bool post(struct henge_transfers *transfers, enum store_condition conditi
     return store_call(transfers, &call) == HENGE_OK;
 }
 
+/* `posted` is a hash of the cause that the node has, or 0. */
+static void report_condition(struct henge_transfers *transfers, enum store_condition condition,
+                             const struct henge_condition_state *state, uint64_t *posted) {
+    const uint64_t cause = state->cause[0] == '\0' ? 0 : hash64_text(state->cause);
+    if (cause != *posted && post(transfers, condition, state)) {
+        *posted = cause;
+    }
+}
+
 static bool report_stall(struct henge_transfers *transfers, const char *owners) {
     struct henge_condition_state stall = {0};
     if (owners[0] != '\0') {
@@ -242,10 +252,27 @@ static void report_holders(struct henge_transfers *transfers) {
         CONDITION_REMEDY(&state, "add members; an evicted one must start with an empty disk, or "
                                  "as restored if it may have the only copy of some writes");
     }
-    const uint64_t holders = state.cause[0] == '\0' ? 0 : hash64_text(state.cause);
-    if (holders != transfers->reports.holders && post(transfers, STORE_HOLDERS_MISSING, &state)) {
-        transfers->reports.holders = holders;
+    report_condition(transfers, STORE_HOLDERS_MISSING, &state, &transfers->reports.holders);
+}
+
+static bool is_foreigner(const struct henge_transfers *transfers, const struct store_peer *peer) {
+    return peer->is_up && peer->marker.origin == transfers->roster.foreign_origin;
+}
+
+static void report_stores(struct henge_transfers *transfers) {
+    struct henge_condition_state state = {0};
+    char names[NAMES_BYTES];
+    if (transfers->roster.foreign_origin != ORIGIN_NONE &&
+        write_names(transfers, is_foreigner, names) > 0) {
+        CONDITION_CAUSE(&state,
+                        "this member belongs to the store %" PRIx64 ", but the store %" PRIx64
+                        ", which began separately, is on %.120s",
+                        transfers->creation.origin, transfers->roster.foreign_origin, names);
+        CONDITION_REMEDY(&state, "if this lasts, stop the members of the store that does not "
+                                 "belong here, and start them with empty disks, or as restored to "
+                                 "merge their keys");
     }
+    report_condition(transfers, STORE_STORES_DIFFER, &state, &transfers->reports.stores);
 }
 
 static void describe_refusal(const struct henge_transfers *transfers,
@@ -258,6 +285,13 @@ static void describe_refusal(const struct henge_transfers *transfers,
     const char *reason = has_gone_back(transfers)
                              ? "it has gone back in time, as after the restore of a snapshot"
                              : reasons[transfers->admission.ruling];
+    char stores[96];
+    if (transfers->admission.refused_by != ORIGIN_NONE) {
+        (void)snprintf(stores, sizeof(stores),
+                       "it belongs to the store %" PRIx64 ", and the cluster to the store %" PRIx64,
+                       transfers->creation.origin, transfers->admission.refused_by);
+        reason = stores;
+    }
     CONDITION_CAUSE(state,
                     "the disk of %s is refused, because %s; its keys could undo deletions. Nothing "
                     "has been deleted",
@@ -313,6 +347,7 @@ void report_shortfall(struct henge_transfers *transfers, struct shortfall shortf
 void report_step(struct henge_transfers *transfers) {
     report_handoffs(transfers);
     report_disk(transfers);
+    report_stores(transfers);
     report_holders(transfers);
     report_majority(transfers);
     report_state(transfers);

@@ -399,7 +399,9 @@ static void evaluate_peer(struct henge_transfers *transfers, struct store_peer *
         roster_mark_out(transfers, peer);
     }
     witness_removal(transfers, peer, peer->scan == transfers->roster.scans);
-    transfers->roster.has_foreigners |= peer->is_up && peer->is_foreign;
+    if (peer->is_up && peer->is_foreign) {
+        transfers->roster.foreign_origin = peer->marker.origin;
+    }
     const bool has_arrived = peer->marker.digest == peer_digest(peer) && !peer->is_foreign;
     peer->is_behind = !peer->is_up || !has_arrived || peer->lacks_markers;
 }
@@ -416,7 +418,8 @@ static void evaluate_peers(struct henge_transfers *transfers) {
     uint32_t known = 0, reachable = 0, out = 0;
     const struct store_peer *oldest_out = NULL;
     bool is_covered = transfers->disk.is_covered;
-    transfers->roster.has_outsiders = transfers->roster.has_foreigners = false;
+    transfers->roster.has_outsiders = false;
+    transfers->roster.foreign_origin = ORIGIN_NONE;
     transfers->roster.holders_missing = 0;
     for (uint32_t i = peers->count; i-- > 0;) {
         struct store_peer *peer = peers->all[i];

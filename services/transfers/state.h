@@ -71,10 +71,10 @@ struct roster {
     bool has_tentative_tokens; /* this member is in them, but has yet to choose its tokens */
     bool is_pending;           /* either of those */
     bool has_outsiders;        /* a store is up on a member that is not in the current ring */
-    bool has_foreigners;       /* a member of another store is up (origin.h) */
     bool is_departing;         /* it is DRAINING, and outside the next ring */
     bool reaches_holders;      /* most of the peers that own or hold a range are ALIVE */
     _Atomic bool sees_majority;
+    uint64_t foreign_origin;  /* of a member of another store that is up (origin.h), or 0 */
     uint32_t holders_missing; /* those that are down, and in neither ring */
 };
 
@@ -112,6 +112,7 @@ struct disk_check {
     uint64_t round_ns, ask_ns;
     uint64_t majority_ns; /* since when the store has had a majority in this round */
     uint64_t left_ns;     /* after a refusal: when the node began to leave; 0: it has not */
+    uint64_t refused_by;  /* the origin of the other store that has refused the disk, or 0 */
 };
 
 /* disk_counter.c */
@@ -161,8 +162,16 @@ struct exchange {
     uint64_t missing_ns; /* when to ask about missing members */
 };
 
+/* What a poll had seen when it found ranges to be complete. */
+struct basis {
+    uint64_t ring_version, next_fingerprint;
+    uint32_t absences;
+    bool needs_next_ring; /* other next owners would make some of them incomplete (ownership.c) */
+};
+
 /* complete.c */
 struct published {
+    struct basis basis; /* of the last poll */
     _Atomic(struct complete_set *) set;
     _Atomic(enum henge_transfers_state) state;
     struct epoch_entry *retired;
@@ -186,7 +195,8 @@ struct reports {
     char stalled_owners[HENGE_NAME_BYTES + 24];
     uint8_t percent;
     uint64_t blocker;
-    uint64_t holders; /* a hash of the cause of holders_missing; 0: it does not hold */
+    /* Hashes of the causes of holders_missing and stores_differ; 0: it does not hold. */
+    uint64_t holders, stores;
     bool has_refusal, has_discard;
 };
 

@@ -3,7 +3,7 @@
 #ifndef CORE_NODE_STORES_STORE_RINGS_H
 #define CORE_NODE_STORES_STORE_RINGS_H
 
-#include "core/node/stores/store_marker.h"
+#include "membership/state/store_marker.h"
 #include "core/node/views/view.h"
 
 enum { VIEW_RINGS_MAX = 1 + HENGE_RING_ROLES_MAX };

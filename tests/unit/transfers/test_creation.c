@@ -230,21 +230,93 @@ static void expect_to_stay_complete(void) {
         stores_run(100);
         for (int i = 0; i < 3; i++) {
             cr_assert_eq(state_of(i), HENGE_TRANSFERS_COMPLETE, "h%d at tick %d", i, tick);
+            cr_assert(henge_transfers_sees_majority(stores[i][0].transfers), "h%d", i);
         }
     }
 }
 
-/* Under the same label, its node would also bring the servers of its cluster (docs/majority.md). */
-Test(creation, a_stray_disk_is_refused) {
-    for (int i = 5; i <= 7; i++) {
-        memcpy(hosts[i].config.label, "destroyed", sizeof("destroyed"));
-    }
-    form_after_destroyed_store(7);
-    memcpy(hosts[5].config.label, hosts[0].config.label, sizeof(hosts[0].config.label));
-    start_with_disk(5, 0);
+static void expect_refused_as_stray(int host) {
     expect_to_stay_complete();
-    cr_expect_eq(state_of(5), HENGE_TRANSFERS_REFUSED);
-    cr_expect_eq(stores[5][0].deletes, 0);
+    cr_expect_eq(state_of(host), HENGE_TRANSFERS_REFUSED);
+    cr_expect_eq(stores[host][0].deletes, 0);
+    cr_expect(has_cause(host, "disk_refused", "and the cluster to the store"));
+    for (int i = 0; i < 3; i++) {
+        cr_expect_eq(stores[i][0].fetches, 0, "h%d", i);
+        cr_expect_null(condition_of(hosts[i].node, "members_down"), "h%d", i);
+        cr_expect_null(condition_of(hosts[i].node, "stores_differ"), "h%d", i);
+    }
+}
+
+/* Its cluster had the same key and label, and its list of servers is senior. */
+Test(creation, a_stray_disk_is_refused) {
+    form_after_destroyed_store(7);
+    start_with_disk(5, 0);
+    expect_refused_as_stray(5);
+}
+
+Test(creation, so_are_stray_disks_that_meet_each_other_first) {
+    start_group(3, 7);
+    cr_assert_eq(initialize(3), HENGE_OK);
+    run(60 * SECOND);
+    for (int i = 3; i <= 7; i++) {
+        stores_stop(i);
+    }
+    stores_initializes[0] = true;
+    form(3);
+    start_with_disk(3, -1);
+    start_with_disk(4, 3);
+    run(60 * SECOND);
+    cr_assert_eq(host_join(3, 0, HOSTS_WAIT_MS), HENGE_OK);
+    for (int second = 0; second < 30; second++) {
+        run(SECOND);
+        cr_assert(henge_transfers_sees_majority(stores[0][0].transfers));
+    }
+    expect_complete(0, 2);
+    cr_expect_eq(state_of(3), HENGE_TRANSFERS_REFUSED);
+    cr_expect_eq(state_of(4), HENGE_TRANSFERS_REFUSED);
+}
+
+/* As when a StatefulSet is created again with fewer pods, and then grows onto an old volume. */
+Test(creation, so_is_one_whose_cluster_had_the_same_names) {
+    form(5);
+    run(30 * SECOND);
+    for (int i = 0; i < 5; i++) {
+        stores_stop(i);
+    }
+    for (int i = 0; i < 3; i++) {
+        stores_wipe(i);
+    }
+    stores_initializes[0] = true;
+    form(3);
+    start_with_disk(3, 0);
+    expect_refused_as_stray(3);
+}
+
+/* The rest of its cluster may be running on the other side of a partition. */
+Test(creation, a_single_member_of_another_store_makes_no_node_give_up_its_list) {
+    use_no_quorums(true);
+    for (int i = 0; i < HOSTS_MAX; i++) {
+        hosts[i].config.ring_policy = HENGE_RING_POLICY_STORAGE;
+    }
+    form_after_destroyed_store(5);
+    run(30 * SECOND);
+    for (int i = 0; i < 3; i++) {
+        stores_stop(i);
+    }
+    start_with_disk(5, -1);
+    run(20 * SECOND);
+    start_with_disk(0, 5);
+    run(60 * SECOND);
+    cr_expect_not(henge_node_has_majority(hosts[0].node));
+}
+
+Test(creation, health_names_both_stores_while_they_stay_apart) {
+    form_after_destroyed_store(7);
+    start_with_disk(5, 0);
+    stores[5][0].is_hung = true;
+    run(10 * SECOND);
+    cr_expect(has_cause(0, "stores_differ", "which began separately, is on h5"));
+    expect_complete(0, 2);
 }
 
 Test(creation, a_stray_disk_that_is_complete_by_itself_yields) {

@@ -1,6 +1,6 @@
 /* tests/unit/transfers/test_health.c - the condition data_incomplete and the metrics of the
  * transfers, on members with and without a store. */
-#include "core/node/stores/store_marker.h"
+#include "membership/state/store_marker.h"
 #include "tests/unit/condition_lookup.h"
 #include "tests/unit/transfers/stores.h"
 #include <criterion/criterion.h>

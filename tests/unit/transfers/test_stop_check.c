@@ -1,5 +1,5 @@
 /* tests/unit/transfers/test_stop_check.c - ok-to-stop in gossip mode (henge/maintenance.h). */
-#include "core/node/stores/store_marker.h"
+#include "membership/state/store_marker.h"
 #include "henge/maintenance.h"
 #include "tests/unit/transfers/stores.h"
 #include <criterion/criterion.h>

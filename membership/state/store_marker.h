@@ -1,4 +1,4 @@
-/* core/node/stores/store_marker.h - the metadata pair with which a store (henge/transfers.h)
+/* membership/state/store_marker.h - the metadata pair with which a store (henge/transfers.h)
  * introduces itself and reports its progress. Any thread.
  *
  *     henge.store.NN = ROLE NAME INSTANCE DIGEST CLEAR

@@ -1,5 +1,5 @@
-/* core/node/stores/store_marker.c - see store_marker.h. */
-#include "core/node/stores/store_marker.h"
+/* membership/state/store_marker.c - see store_marker.h. */
+#include "membership/state/store_marker.h"
 #include "base/min_max.h"
 #include "henge/ring.h"
 #include "membership/state/record.h"
