@@ -144,8 +144,9 @@ struct henge_transfer_event {
     /* FETCH: how many of the first `sources` have reported a complete copy. A source can lose its
      * copy at any time, so let it confirm that with henge_transfers_view_has when it is read. */
     uint8_t sources_complete;
-    /* FETCH: how many complete sources are enough. That is 2, unless has_quorum_writes is set. It
-     * is then more with over four replicas, and UINT8_MAX if all sources must be read. */
+    /* FETCH: how many complete sources are enough. That is usually 2. It is more if a pending
+     * owner is among them. With has_quorum_writes, it is also more with over four replicas, and
+     * UINT8_MAX if all sources must be read. */
     uint8_t sources_needed;
     uint64_t id;           /* FETCH, CANCELLED */
     uint64_t after, until; /* the hashes in (after, until]; after == until is all of them */
@@ -253,8 +254,9 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_transfers_arrived(struct henge_transfers *transfers, uint64_t id);
 
 /* Returns whether this member owns and has all keys whose hashes are in (after, until], as of the
- * last henge_transfers_poll or henge_transfers_arrived. For one key, pass its hash - 1 and its
- * hash. [wait-free] */
+ * last henge_transfers_poll or henge_transfers_arrived. If the node has since seen changes that may
+ * have outdated them, the answer errs towards false until the next poll. For one key, pass its
+ * hash - 1 and its hash. [wait-free] */
 HENGE_PUBLIC bool henge_transfers_has(const struct henge_transfers *transfers, uint64_t after,
                                       uint64_t until);
 

@@ -15,11 +15,20 @@
 struct complete_set {
     struct epoch_entry entry; /* must be first */
     struct henge_allocator allocator;
-    uint32_t absences;                       /* of the view for which it is valid */
-    uint64_t ring_version, next_fingerprint; /* likewise */
+    struct basis basis;
     struct ranges ranges, settled;
     struct range all[];
 };
+
+static struct basis basis_of(const struct henge_transfers *transfers) {
+    const bool is_moving =
+        !peer_is_steady(transfers->self) || transfers->holdings.provisional.count > 0;
+    return (struct basis){
+        .ring_version = henge_ring_version(transfers->rings.of[HENGE_RING_CURRENT]),
+        .next_fingerprint = henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT]),
+        .absences = transfers->roster.absences,
+        .needs_next_ring = transfers->disk.id != 0 && is_moving};
+}
 
 static size_t set_bytes(uint32_t count) {
     return sizeof(struct complete_set) + count * sizeof(struct range);
@@ -67,6 +76,7 @@ void complete_publish(struct henge_transfers *transfers) {
     if (!is_due && !schedule_has(&transfers->schedule, CHORE_PUBLISH)) {
         return;
     }
+    transfers->published.basis = basis_of(transfers);
     struct memory memory;
     memory_init(&memory, &transfers->memory.allocator);
     /* If out of memory, nothing is reported as complete, which is safe. */
@@ -78,9 +88,7 @@ void complete_publish(struct henge_transfers *transfers) {
         *set = (struct complete_set){
             .entry.release = release,
             .allocator = memory.allocator,
-            .absences = transfers->roster.absences,
-            .ring_version = henge_ring_version(transfers->rings.of[HENGE_RING_CURRENT]),
-            .next_fingerprint = henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT]),
+            .basis = transfers->published.basis,
             .ranges = {.all = set->all, .count = complete->count},
             .settled = {.all = set->all + complete->count, .count = settled->count}};
         memcpy(set->all, complete->all, complete->count * sizeof(struct range));
@@ -113,7 +121,7 @@ void complete_verify(const struct henge_transfers *transfers) {
         atomic_load_explicit(&transfers->published.set, memory_order_relaxed);
     ASSERT(set == NULL || ranges_include(&transfers->holdings.complete, &set->ranges));
     ASSERT(set == NULL || ranges_include(&transfers->settling.ranges, &set->settled));
-    ASSERT(set == NULL || set->absences == transfers->roster.absences);
+    ASSERT(set == NULL || set->basis.absences == transfers->roster.absences);
 }
 
 void complete_destroy(struct henge_transfers *transfers) {
@@ -142,11 +150,46 @@ static bool is_owner(const struct henge_transfers *transfers, const struct henge
     return false;
 }
 
+static bool has_same_next_ring(const struct henge_transfers *transfers,
+                               const struct henge_view *view, const struct basis *basis) {
+    return henge_ring_fingerprint(ring_of(transfers, view, HENGE_RING_NEXT)) ==
+           basis->next_fingerprint;
+}
+
 static bool has_same_rings(const struct henge_transfers *transfers, const struct henge_view *view,
-                           const struct complete_set *set) {
-    return henge_ring_version(ring_of(transfers, view, HENGE_RING_CURRENT)) == set->ring_version &&
-           henge_ring_fingerprint(ring_of(transfers, view, HENGE_RING_NEXT)) ==
-               set->next_fingerprint;
+                           const struct basis *basis) {
+    return henge_ring_version(ring_of(transfers, view, HENGE_RING_CURRENT)) ==
+               basis->ring_version &&
+           has_same_next_ring(transfers, view, basis);
+}
+
+/* The view may be ahead of the last poll, by any time if the engine has stalled. After an absence
+ * nothing is complete, and after two ring changes the range may have been lost and regained. After
+ * one, it must still be owned. */
+static bool is_still_complete(const struct henge_transfers *transfers,
+                              const struct henge_view *view, const struct basis *basis,
+                              uint64_t after, uint64_t until) {
+    const uint64_t version = henge_ring_version(ring_of(transfers, view, HENGE_RING_CURRENT));
+    if (MUTANT(UNPOLLED_RINGS_IGNORED)) {
+        return true;
+    }
+    if (view->absences > basis->absences || version > basis->ring_version + 1) {
+        return false;
+    }
+    return has_same_rings(transfers, view, basis) ||
+           ((!basis->needs_next_ring || has_same_next_ring(transfers, view, basis)) &&
+            is_owner(transfers, view, after + 1) && is_owner(transfers, view, until));
+}
+
+bool henge_transfers_has(const struct henge_transfers *transfers, uint64_t after, uint64_t until) {
+    if (!ranges_have_interval(&transfers->holdings.complete, after, until)) {
+        return false;
+    }
+    const struct henge_view *view;
+    henge_reader_begin(transfers->reader, &view);
+    const bool has = is_still_complete(transfers, view, &transfers->published.basis, after, until);
+    henge_reader_end(transfers->reader);
+    return has;
 }
 
 bool henge_transfers_view_has(const struct henge_transfers *transfers,
@@ -154,17 +197,8 @@ bool henge_transfers_view_has(const struct henge_transfers *transfers,
     /* Acquire: pairs with the exchange in complete_publish. */
     const struct complete_set *set =
         atomic_load_explicit(&transfers->published.set, memory_order_acquire);
-    if (set == NULL || !ranges_have_interval(&set->ranges, after, until)) {
-        return false;
-    }
-    /* The view may be ahead of the last poll. After an absence nothing is complete, and after two
-     * ring changes the range may have been lost and regained. After one, it must still be owned. */
-    const uint64_t version = henge_ring_version(ring_of(transfers, view, HENGE_RING_CURRENT));
-    if (view->absences > set->absences || version > set->ring_version + 1) {
-        return false;
-    }
-    return has_same_rings(transfers, view, set) ||
-           (is_owner(transfers, view, after + 1) && is_owner(transfers, view, until));
+    return set != NULL && ranges_have_interval(&set->ranges, after, until) &&
+           is_still_complete(transfers, view, &set->basis, after, until);
 }
 
 bool henge_transfers_view_is_settled(const struct henge_transfers *transfers,
@@ -174,7 +208,7 @@ bool henge_transfers_view_is_settled(const struct henge_transfers *transfers,
     const struct complete_set *set =
         atomic_load_explicit(&transfers->published.set, memory_order_acquire);
     return set != NULL && ranges_have_interval(&set->settled, after, until) &&
-           view->absences == set->absences && has_same_rings(transfers, view, set);
+           view->absences == set->basis.absences && has_same_rings(transfers, view, &set->basis);
 }
 
 enum henge_transfers_state henge_transfers_get_state(const struct henge_transfers *transfers) {

@@ -12,7 +12,8 @@
 /* The sources of a plan at one moment. */
 struct survey {
     uint32_t sources, down, complete;
-    uint32_t listed; /* the best sources, by rank */
+    uint32_t pending; /* sources whose copy the application could take for a part of the quorum */
+    uint32_t listed;  /* the best sources, by rank */
     uint16_t slots[HENGE_ROUTE_OWNERS_MAX];
     uint8_t ranks[HENGE_ROUTE_OWNERS_MAX];
 };
@@ -77,36 +78,51 @@ static void survey_holder(const struct henge_view *view, const struct store_peer
     }
 }
 
-static struct survey survey_of(const struct henge_transfers *transfers,
-                               const struct henge_view *view, const struct plan *plan) {
+static struct survey survey_holders(const struct henge_transfers *transfers,
+                                    const struct henge_view *view, const struct plan *plan,
+                                    bool omits_pending) {
     struct survey survey = {0};
     struct owners owners = {.count = 0};
     struct range range = plan->range;
-    if (plan->is_direct) {
-        const struct store_peer *peer = candidate_peer(transfers, &plan->candidates[0]);
-        survey.down = peer == NULL;
-        if (peer != NULL) {
-            survey_holder(view, peer, false, answer_of(plan, peer), &survey);
-        }
-        return survey;
-    }
     owners_add(transfers, transfers->rings.of[HENGE_RING_CURRENT], transfers->replicas, &range,
                &owners);
     struct holder_walk walk = holder_walk_of(&transfers->peers, &owners, plan->range);
     for (const struct store_peer *peer; (peer = holder_walk_next(&walk)) != NULL;) {
-        /* The application could take a pending owner's copy for a part of the quorum. */
-        if (peer != transfers->self && (!plan->has_quorum || owners_have(&owners, peer))) {
-            survey_holder(view, peer, owners_have(&owners, peer), answer_of(plan, peer), &survey);
+        const bool is_owner = owners_have(&owners, peer);
+        const bool is_pending = may_be_pending(transfers, &owners, peer);
+        if (peer != transfers->self && (!plan->has_quorum || is_owner) &&
+            !(is_pending && omits_pending)) {
+            survey_holder(view, peer, is_owner, answer_of(plan, peer), &survey);
+            survey.pending += is_pending;
         }
     }
     /* Other members have reported that they store some of the range. */
     for (uint32_t i = 0; !plan->has_quorum && i < plan->candidates_count; i++) {
         const struct store_peer *peer = peer_table_find(&transfers->peers, plan->candidates[i].id);
+        const bool is_pending = peer != NULL && may_be_pending(transfers, &owners, peer);
         if (peer != NULL && !peer->is_out && !peer_is_void(peer) &&
             (plan->candidates[i].flags & ANSWER_STORED) != 0 && !owners_have(&owners, peer) &&
-            !ranges_overlap(&peer->holds, plan->range)) {
+            !ranges_overlap(&peer->holds, plan->range) && !(is_pending && omits_pending)) {
             survey_holder(view, peer, false, answer_of(plan, peer), &survey);
+            survey.pending += is_pending;
         }
+    }
+    return survey;
+}
+
+/* Pending owners are sources only if the others are too few. */
+static struct survey survey_of(const struct henge_transfers *transfers,
+                               const struct henge_view *view, const struct plan *plan) {
+    if (!plan->is_direct) {
+        const struct survey survey = survey_holders(transfers, view, plan, true);
+        return survey.complete >= transfers->sources_needed
+                   ? survey
+                   : survey_holders(transfers, view, plan, false);
+    }
+    const struct store_peer *peer = candidate_peer(transfers, &plan->candidates[0]);
+    struct survey survey = {.down = peer == NULL};
+    if (peer != NULL) {
+        survey_holder(view, peer, false, answer_of(plan, peer), &survey);
     }
     return survey;
 }
@@ -148,7 +164,9 @@ void fetch_describe(struct henge_transfers *transfers, struct fetch *fetch,
     event->sources_down = survey.down;
     event->sources_complete = (uint8_t)min_of(survey.complete, survey.listed);
     const bool needs_all = transfers->disk.is_covered && !fetch->plan.has_quorum;
-    event->sources_needed = needs_all ? UINT8_MAX : (uint8_t)transfers->sources_needed;
+    event->sources_needed = needs_all ? UINT8_MAX
+                                      : (uint8_t)min_of(transfers->sources_needed + survey.pending,
+                                                        (uint32_t)UINT8_MAX);
     memcpy(event->sources, survey.slots, sizeof(event->sources));
 }
 

@@ -110,7 +110,8 @@ static void count_candidate(const struct henge_transfers *transfers, struct cand
         tally->blocker = is_silent && !holds_nothing ? peer : tally->blocker;
         tally->pending += !is_silent;
     }
-    if (!is_owner && transfers->disk.is_covered) {
+    if ((!is_owner && transfers->disk.is_covered) ||
+        may_be_pending(transfers, &tally->owners, peer)) {
         candidate->flags &=
             (uint8_t) ~(ANSWER_COMPLETE | ANSWER_SHARED); /* see answer in exchange.c */
     }

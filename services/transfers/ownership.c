@@ -185,9 +185,9 @@ static bool add_if_unsteady(struct henge_transfers *transfers, const void *conte
 static bool find_provisional(struct henge_transfers *transfers, struct change *change) {
     const struct unsteady_search search = {change->rings->ring, &change->provisional};
     struct ranges taken = {0};
-    const bool has_memory =
-        transfers->disk.id == 0 || (find_taken_over(transfers, change, &taken) &&
-                                    for_each_piece(transfers, &taken, add_if_unsteady, &search));
+    const bool has_memory = transfers->disk.id == 0 || MUTANT(PROVISIONAL_RANGE_KEPT) ||
+                            (find_taken_over(transfers, change, &taken) &&
+                             for_each_piece(transfers, &taken, add_if_unsteady, &search));
     ranges_clear(&taken, &transfers->memory);
     return has_memory;
 }

@@ -272,10 +272,6 @@ int henge_transfers_fd(const struct henge_transfers *transfers) {
     return henge_events_fd(transfers->events);
 }
 
-bool henge_transfers_has(const struct henge_transfers *transfers, uint64_t after, uint64_t until) {
-    return ranges_have_interval(&transfers->holdings.complete, after, until);
-}
-
 bool henge_transfers_sees_majority(const struct henge_transfers *transfers) {
     return sees_majority(transfers);
 }

@@ -103,6 +103,14 @@ typedef bool piece_visitor(struct henge_transfers *transfers, const void *contex
 bool for_each_piece(struct henge_transfers *transfers, const struct ranges *set,
                     piece_visitor *visit, const void *context);
 
+/* A write needs a quorum of each ring, so it can miss a pending owner and a leaving one. The copies
+ * of those two are therefore no quorum for a fill. `owners` are the range's current ones. */
+static inline bool may_be_pending(const struct henge_transfers *transfers,
+                                  const struct owners *owners, const struct store_peer *peer) {
+    return transfers->replicas > 2 && owners->count > 0 && !owners_have(owners, peer) &&
+           peer->is_in_ring[HENGE_RING_NEXT] && !peer_is_steady(peer);
+}
+
 /* debts.c. The context of the two visitors is the new pair of rings. */
 piece_visitor owe_new_owners, owe_all_owners;
 void debts_owe_all(struct henge_transfers *transfers, struct store_peer *peer);

@@ -174,3 +174,54 @@ Test(departures, successors_stay_complete_if_a_later_drain_is_cancelled) {
     drain(3);
     cr_expect(are_complete_after_cancelling());
 }
+
+/* The engine's threads may serve requests while the one that polls is stuck. */
+Test(departures, a_stalled_successor_is_incomplete_once_its_node_sees_the_cancellation) {
+    form(5);
+    drain(3);
+    drain_and_leave(4);
+    run(5 * SECOND);
+    cr_assert_eq(stores_complete_share(0), 1);
+    stores[0][0].is_hung = true;
+    cr_assert_eq(henge_node_set_ring_state(hosts[3].node, HENGE_RING_ACTIVE), HENGE_OK);
+    run(3 * SECOND);
+    cr_expect_eq(stores_complete_share(0), 0);
+}
+
+Test(departures, a_stalled_owner_is_incomplete_once_its_ranges_have_moved_away_and_back) {
+    form(5);
+    stores[0][0].is_hung = true;
+    set_weight(1, 4);
+    run(3 * SECOND);
+    set_weight(1, 1);
+    run(3 * SECOND);
+    cr_expect_eq(stores_complete_share(0), 0);
+}
+
+/* A write that h0 and h1 have acknowledged can have missed both h3 and its successor. */
+Test(departures, a_leaving_and_a_pending_owner_cannot_refill_a_copy_even_without_the_option) {
+    struct henge_reader *reader;
+    const struct henge_view *view;
+    struct henge_route route;
+    stores_options.has_quorum_writes = false;
+    set_removal_delay(LONG_DELAY);
+    form(4);
+    drain(3);
+    run(15 * SECOND);
+    stores_stop(1);
+    stores_stop(0);
+    stores_wipe(0);
+    start_empty(0, 2);
+    run(60 * SECOND);
+    cr_expect_gt(stores_complete_share(0), 0);
+    cr_assert_eq(henge_reader_create(hosts[0].node, "test", &reader), HENGE_OK);
+    henge_reader_begin(reader, &view);
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    for (uint64_t hash = 1, i = 0; i < SAMPLES; i++, hash += UINT64_MAX / SAMPLES) {
+        cr_assert_eq(henge_ring_owners(ring, hash, 3, &route), HENGE_OK);
+        cr_assert(henge_route_has(&route, henge_ring_slot_of(ring, "h2")) ||
+                  !henge_transfers_has(stores[0][0].transfers, hash - 1, hash));
+    }
+    henge_reader_end(reader);
+    henge_reader_destroy(reader);
+}
