@@ -68,9 +68,8 @@ henge_sim_test(sim_history_command TIER ci SANITIZED long
 henge_unit_test(test_history_store TIER ci SOURCES test_history_store.c LINK sim_history)
 henge_sim_test(sim_store_histories TIER ci SANITIZED long
     PROGRAM henge_sim ARGUMENTS --history --store --seeds 20)
-# While only some members declare their quorum, other seeds and tokens find what that leaves unprotected.
 henge_sim_test(sim_quorum_histories_some TIER ci SANITIZED long
-    PROGRAM henge_sim ARGUMENTS --history --store --quorum some --seeds 5 --set ring.token_choices=1)
+    PROGRAM henge_sim ARGUMENTS --history --store --quorum some --seeds 5)
 if(TARGET mutant_protocol)
     henge_sim_test(history_mutants TIER ci SOURCES history_mutants.c LINK sim_history)
     add_library(mutant_transfers OBJECT EXCLUDE_FROM_ALL)
@@ -85,7 +84,8 @@ henge_sim_test(sim_quorum_histories TIER ci SANITIZED long
     PROGRAM henge_sim ARGUMENTS --history --store --quorum all --seeds ${seeds})
 foreach(name restart-in-outage replaced-long-ago many-replacements evicted-disk two-evicted
         cold-eviction empty-group unanswered superseded lost-in-drain too-many-depart hung-disk
-        cancelled-drain dead-joiner retired-voter)
+        cancelled-drain grown-minority dead-joiner retired-voter rolled-back renamed-disk
+        misplaced-data)
     henge_sim_test(sim_quorum_${name} TIER ci SANITIZED long
         PROGRAM henge_sim ARGUMENTS --history --store --quorum all --scenario ${name} --seeds 2)
 endforeach()

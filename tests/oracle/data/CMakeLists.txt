@@ -2,7 +2,7 @@
 set(DATA_ORACLE_SOURCES
     application.c data_dir.c directed.c faults.c handoffs.c liveness.c member.c network.c older.c
     only.c safety.c scenario.c tally.c trace.c view.c world.c writes.c
-    quorum/requests.c quorum/copies.c quorum/departures.c quorum/losses.c)
+    quorum/requests.c quorum/copies.c quorum/counts.c quorum/departures.c quorum/losses.c)
 foreach(name application disks epochs faults fetches gray gray_check history joiners liveness
         messages mistakes model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
@@ -91,7 +91,7 @@ henge_sim_test(data_oracle_walks TIER ci
     PROGRAM data_oracle ARGUMENTS --directed random_walk --seed 101 --seeds ${seeds})
 # Without a mutant, every directed scenario must pass.
 set(scenarios "")
-foreach(file handoffs.c quorum/departures.c replica/directed.c replica/expiry.c replica/leases.c replica/lists.c replica/pages.c
+foreach(file handoffs.c quorum/counts.c quorum/departures.c replica/directed.c replica/expiry.c replica/leases.c replica/lists.c replica/pages.c
         replica/rebuilds.c)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
     file(READ ${file} text)
@@ -140,11 +140,14 @@ if(TARGET mutant_protocol)
         endforeach()
     endfunction()
 
-    # Each guarantee of docs/storage-engines.md.
+    # Each guarantee of docs/transfers.md.
     data_oracle_finds_each("" "" DELETES_WITHOUT_EVIDENCE RETURNS_WITHOUT_FETCHING
         FORMER_OWNERS_FORGOTTEN UNKNOWN_IS_EMPTY RESTART_FORGETS REFETCHES_EVERYTHING)
 
     data_oracle_finds_each("" "--quorum;all" STORE_CREATES_ITSELF=start_empty_group)
+    data_oracle_finds_each("" "" UNPOLLED_RINGS_IGNORED:weight_returns_to_stalled_owner
+        STALLED_STORE_COUNTS:hung_disk_then_stop DEAD_JOINER_KEPT:dead_joiner_then_crash
+        RETIRED_MEMBER_VOTES:retired_member_then_crash SEED_SIDE_IGNORED:minority_grows)
 
     # The rules that a managed topology enforces below any store.
     set(topology_rules

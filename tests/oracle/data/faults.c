@@ -80,6 +80,14 @@ void faults_partition(struct member *member) {
     partition_as(shape, member, faults_end_ms());
 }
 
+void faults_split(member_set side, uint64_t until_ms) {
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        world.blocked[i] = set_has(side, i) ? ~side : side;
+    }
+    world.network_heals_ms = until_ms;
+    network_changed();
+}
+
 void faults_isolate(const struct member *member, uint64_t until_ms) {
     partition_as(ISOLATED, member, until_ms);
 }
@@ -105,6 +113,11 @@ static void stop_as(struct member *member, enum stop stop, uint64_t until_ms) {
 void faults_crash(struct member *member) {
     const enum stop stop = roll(2) == 0 ? STOP_CRASH : STOP_POWER_LOSS;
     stop_as(member, stop, faults_end_ms());
+}
+
+void faults_crash_until_end(struct member *member) {
+    trace(member, "FAULT crash");
+    member_stop(member, STOP_CRASH, NEVER);
 }
 
 void faults_restart(struct member *member) {

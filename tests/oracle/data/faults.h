@@ -34,6 +34,10 @@ bool faults_may_change_ring(const struct member *witness);
 
 /* The faults that both modes have. */
 void faults_partition(struct member *member);
+/* Partitions these members from all others, including those that start later. */
+void faults_split(member_set side, uint64_t until_ms);
+/* The member stays down until faults_end, unless the caller starts it. */
+void faults_crash_until_end(struct member *member);
 void faults_isolate(const struct member *member, uint64_t until_ms);
 void faults_lose_packets(struct member *member);
 void faults_crash(struct member *member);

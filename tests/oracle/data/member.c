@@ -2,6 +2,7 @@
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/data_dir.h"
 #include "tests/oracle/data/network.h"
+#include "tests/oracle/data/quorum/copies.h"
 #include "tests/oracle/data/view.h"
 #include <poll.h>
 #include <stdio.h>
@@ -188,6 +189,7 @@ static void destroy(struct member *member) {
 
 void member_stop(struct member *member, enum stop stop, uint64_t start_ms) {
     const struct text path = member_data_dir(world.directory, member->index);
+    copies_stopping(member, stop);
     member->start_ms = start_ms;
     member->paused_until_ms = member->stalled_until_ms = 0;
     if (stop == STOP_LEAVE) {

@@ -22,6 +22,7 @@ static uint32_t rounds_done, disk_kinds;
 
 bool scenario_direct(const char *name) {
     directed = directed_find(departure_scenarios, name);
+    directed = directed != NULL ? directed : directed_find(count_scenarios, name);
     is_directed_quorum = directed != NULL;
     directed = is_directed_quorum ? directed : directed_find(handoff_scenarios, name);
     return directed != NULL;

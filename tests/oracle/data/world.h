@@ -106,6 +106,7 @@ struct member {
     bool declares_quorum;       /* in this process */
     bool is_empty, is_restored; /* what its next store is told about its disk */
     bool has_old_disk;          /* it was given up, and may boot again */
+    bool has_lent_disk;         /* unless that disk has booted under another name */
     bool may_be_refused;        /* it has done so, and henge has not accepted its disk yet */
     /* Mistakes in its configuration, which last until henge has refused them. */
     bool has_renamed_disk, omits_data_dir;

@@ -102,3 +102,9 @@ void writes_submit(void) {
         }
     }
 }
+
+void writes_run_for(uint64_t ms) {
+    world.takes_writes = true;
+    world_run(ms);
+    world.takes_writes = false;
+}

@@ -52,6 +52,7 @@ const struct script directed_quorum_scripts[] = {
     {"undone-join", STORE_SHAPE(5), outage_undo_join},
     {"empty-group", STORE_SHAPE(4), outage_start_empty_group},
     {"unanswered", STORE_SHAPE(4), outage_start_unanswered},
+    {"grown-minority", STORE_SHAPE(5), outage_grow_minority},
     {"dead-joiner", STORE_SHAPE(3), outage_lose_joiner},
     {"retired-voter", STORE_SHAPE(4), outage_outlast_retired},
     {"cold-eviction", STORE_SHAPE(3), outage_evict_in_cold_start},

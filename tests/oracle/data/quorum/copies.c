@@ -8,13 +8,27 @@
 
 enum { CHECK_MS = 1000, SETTLE_MS = 5000, DEADLINE_MS = 90000 };
 
-/* Each member's current owners of every key, and the rings for which they were looked up. */
-static member_set owners_for[STORES_MAX][KEYS];
+/* Each member's owners of every key, and the rings for which they were looked up. */
+static struct owners owners_for[STORES_MAX][KEYS];
+/* It has been a pending owner since the key's current and next owners last agreed. */
+static bool is_provisional[STORES_MAX][KEYS];
 static uint64_t rings_for[STORES_MAX];
-static member_set given_up_earlier; /* than this round */
+static uint64_t polled_rings[STORES_MAX]; /* before its engine stalled */
+static member_set given_up_earlier;       /* than this round */
 
 static bool has_majority(const struct member *member) {
     return member_is_responsive(member) && henge_node_has_majority(member->node);
+}
+
+static void look_up(const struct member *member, uint32_t key) {
+    const struct owners owners = view_owners(member, key);
+    const uint32_t i = member->index;
+    if (is_provisional[i][key] && owners.next != owners_for[i][key].next) {
+        world.keys[key].kept &= ~set_of(i);
+    }
+    owners_for[i][key] = owners;
+    is_provisional[i][key] = set_has(owners.next & ~owners.current, i) ||
+                             (is_provisional[i][key] && owners.current != owners.next);
 }
 
 /* A member's own ring does not count against it, since it starts as JOINING there. */
@@ -30,8 +44,10 @@ static void find_owners(member_set owners_out[KEYS]) {
         const bool is_new = rings_for[i] != view_rings(member);
         rings_for[i] = view_rings(member);
         for (uint32_t key = 0; key < KEYS; key++) {
-            owners_for[i][key] = is_new ? view_owners(member, key).current : owners_for[i][key];
-            owners_out[key] &= owners_for[i][key] | set_of(i);
+            if (is_new) {
+                look_up(member, key);
+            }
+            owners_out[key] &= owners_for[i][key].current | set_of(i);
         }
     }
 }
@@ -45,16 +61,39 @@ void copies_track(void) {
     find_owners(owners);
     for (uint32_t i = 0; i < world.stores_used; i++) {
         majority |= has_majority(&world.members[i]) ? set_of(i) : 0;
+        if (member_is_responsive(&world.members[i]) &&
+            world.members[i].stalled_until_ms <= world.now_ms) {
+            polled_rings[i] = view_rings(&world.members[i]);
+        }
     }
     for (uint32_t key = 0; key < KEYS; key++) {
         struct key *state = &world.keys[key];
         state->kept &= owners[key];
         for (member_set left = owners[key] & majority & ~state->kept; left != 0; left &= left - 1) {
             const uint32_t i = (uint32_t)__builtin_ctz(left);
-            if (set_has(owners_for[i][key], i) &&
+            if (set_has(owners_for[i][key].current, i) &&
                 henge_transfers_has(world.members[i].transfers, state->hash - 1, state->hash)) {
                 state->kept |= set_of(i);
             }
+        }
+    }
+}
+
+void copies_forget(const struct member *member) {
+    for (uint32_t key = 0; key < KEYS; key++) {
+        world.keys[key].kept &= ~set_of(member->index);
+    }
+}
+
+void copies_stopping(const struct member *member, enum stop stop) {
+    if (member->transfers == NULL) {
+        return;
+    }
+    const bool has_unsaved_ring = stop != STOP_CLOSE && member->stalled_until_ms > world.now_ms &&
+                                  view_rings(member) != polled_rings[member->index];
+    for (uint32_t key = 0; key < KEYS; key++) {
+        if (stop == STOP_LEAVE || has_unsaved_ring || is_provisional[member->index][key]) {
+            world.keys[key].kept &= ~set_of(member->index);
         }
     }
 }
@@ -84,8 +123,20 @@ static member_set complete_among(member_set up, uint32_t key) {
     return complete;
 }
 
+/* A new disk joins no store whose running members are all still being checked. */
+static bool can_know_store(const struct member *member, member_set up) {
+    bool can_know = member->is_witness;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        const struct member *other = &world.members[i];
+        can_know |= set_has(up, i) && other->is_witness &&
+                    henge_transfers_get_state(other->transfers) != HENGE_TRANSFERS_CHECKING;
+    }
+    return can_know;
+}
+
 static bool can_read_all(const struct member *member, member_set up, bool is_overdue) {
-    if (henge_transfers_sees_majority(member->transfers) != has_majority(member)) {
+    const bool sees_majority = henge_transfers_sees_majority(member->transfers);
+    if (sees_majority != has_majority(member) && (sees_majority || can_know_store(member, up))) {
         if (is_overdue) {
             fail(FAILURE_MAJORITIES, "only the %s of %s has a majority",
                  has_majority(member) ? "node" : "store", member->name);

@@ -5,6 +5,7 @@
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/quorum/losses.h"
 #include "tests/oracle/data/view.h"
+#include "tests/oracle/data/writes.h"
 
 enum { HANDOFF_MS = 12000 }; /* in which a member would hand off its keys and delete them */
 
@@ -19,21 +20,9 @@ static void require_owners(const struct member *member) {
     }
 }
 
-static void stop(struct member *member) {
-    trace(member, "FAULT crash");
-    member_stop(member, STOP_CRASH, NEVER);
-}
-
 static void start(struct member *member) {
     member->start_ms = world.now_ms;
     AWAIT(member->is_open);
-}
-
-/* The clients read only while they write. */
-static void write_for(uint64_t ms) {
-    world.takes_writes = true;
-    world_run(ms);
-    world.takes_writes = false;
 }
 
 /* Two of three members give up their weight, one after the other, and the third loses its disk. */
@@ -50,36 +39,55 @@ static void drains_leave_one_copy(void) {
     for (uint32_t i = 1; i < 4; i++) {
         faults_drain_once(&world.members[i]);
     }
-    write_for(HANDOFF_MS);
+    writes_run_for(HANDOFF_MS);
     require_owners(&world.members[0]);
     AWAIT(set_count(world_roster()) == 3);
 }
 
 /* A joiner displaces a member whose engine has stalled, takes writes, and fails. The ranges return
- * to a copy that still counts as complete. */
+ * to a copy that was complete at its last poll. */
 static void shedding_to_stalled_owner(void) {
     struct member *joiner = &world.members[3];
     member_add(3, 0);
     AWAIT(joiner->is_open && henge_transfers_waits_for(joiner->transfers, NULL, 0) == 0);
     world.members[0].stalled_until_ms = NEVER;
     AWAIT(view_ring_size(&world.members[0]) == 4);
-    write_for(3000);
+    writes_run_for(3000);
     faults_set_health(joiner, HENGE_FAILING);
-    write_for(HANDOFF_MS);
+    writes_run_for(HANDOFF_MS);
+}
+
+/* A weight or HENGE_SLOW takes effect immediately. The ranges move away from a member whose engine
+ * has stalled, take writes, and return. */
+static void weight_returns_to_stalled_owner(void) {
+    struct member *stalled = &world.members[0], *other = &world.members[1];
+    const bool is_slow = draw_chance(DICE_SCHEDULE, 50);
+    const uint64_t rings = view_rings(stalled);
+    stalled->stalled_until_ms = NEVER;
+    if (is_slow) {
+        faults_set_health(stalled, HENGE_SLOW);
+    } else {
+        faults_set_weight(other, 4, false);
+    }
+    AWAIT(view_rings(stalled) != rings);
+    writes_run_for(HANDOFF_MS);
+    faults_set_health(stalled, HENGE_HEALTHY);
+    faults_set_weight(other, 1, false);
+    writes_run_for(HANDOFF_MS);
 }
 
 /* A member fails and another drains, while a third is dead and is then evicted. */
 static void shedding_during_drain(void) {
     struct member *witness = &world.members[0], *dead = &world.members[1];
-    stop(dead);
+    faults_crash_until_end(dead);
     AWAIT(set_has(view_statuses(witness).dead, dead->index));
     faults_set_health(&world.members[3], HENGE_FAILING);
     faults_drain_once(&world.members[4]);
-    write_for(HANDOFF_MS);
+    writes_run_for(HANDOFF_MS);
     member_enter(witness);
     require(henge_node_evict(witness->node, dead->name), "henge_node_evict");
     dead->is_retired = dead->should_drain = dead->has_old_disk = true;
-    write_for(HANDOFF_MS);
+    writes_run_for(HANDOFF_MS);
     require_owners(witness);
 }
 
@@ -89,28 +97,32 @@ static void shedding_during_drain(void) {
 static void weights_shrink_witnesses(void) {
     struct member *displaced = &world.members[2], *unaware = &world.members[1];
     struct member *joiner = &world.members[5];
-    stop(displaced);
+    faults_crash_until_end(displaced);
     AWAIT(set_has(view_statuses(unaware).dead, displaced->index));
     member_add(5, 0);
     AWAIT(joiner->is_open && view_statuses(joiner).own_state == HENGE_RING_ACTIVE);
-    stop(unaware);
-    write_for(3000);
+    faults_crash_until_end(unaware);
+    writes_run_for(3000);
     faults_set_weight(&world.members[0], 0, true);
     faults_set_weight(&world.members[4], 0, true);
     faults_set_weight(joiner, 0, true);
     world_run(300);
-    stop(&world.members[0]);
+    faults_crash_until_end(&world.members[0]);
     world.members[3].stalled_until_ms = NEVER;
     start(displaced);
     start(unaware);
-    write_for(HANDOFF_MS);
+    writes_run_for(HANDOFF_MS);
 }
 
 #define SCENARIO(name, members)                                                                    \
     { #name, name, members, 3, 0, 600000 }
 
 const struct directed departure_scenarios[] = {
-    SCENARIO(weights_leave_one_copy, 3),    SCENARIO(drains_leave_one_copy, 4),
-    SCENARIO(shedding_to_stalled_owner, 3), SCENARIO(shedding_during_drain, 5),
-    SCENARIO(weights_shrink_witnesses, 5),  {.name = NULL},
+    SCENARIO(weights_leave_one_copy, 3),
+    SCENARIO(drains_leave_one_copy, 4),
+    SCENARIO(shedding_to_stalled_owner, 3),
+    SCENARIO(shedding_during_drain, 5),
+    SCENARIO(weights_shrink_witnesses, 5),
+    SCENARIO(weight_returns_to_stalled_owner, 5),
+    {.name = NULL},
 };

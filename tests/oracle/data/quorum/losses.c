@@ -2,7 +2,7 @@
 #include "tests/oracle/data/quorum/losses.h"
 #include "tests/oracle/data/data_dir.h"
 #include "tests/oracle/data/member.h"
-#include "tests/oracle/data/network.h"
+#include "tests/oracle/data/quorum/copies.h"
 #include "tests/oracle/data/safety.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
@@ -42,17 +42,11 @@ void losses_begin_round(void) {
     }
 }
 
-static void forget_copies(const struct member *member) {
-    for (uint32_t key = 0; key < KEYS; key++) {
-        world.keys[key].kept &= ~set_of(member->index);
-    }
-}
-
 static void erase(struct member *member) {
     for (uint32_t key = 0; key < KEYS; key++) {
         safety_erase(member, key, "the loss of the disk");
     }
-    forget_copies(member);
+    copies_forget(member);
     member->is_empty = true;
 }
 
@@ -111,7 +105,7 @@ static bool power_off(struct member *member, const char *fault, uint64_t until_m
     tally("disks", fault);
     trace(member, "FAULT its disk is %s", fault);
     member_stop(member, STOP_POWER_LOSS, until_ms);
-    forget_copies(member);
+    copies_forget(member);
     member->is_witness = false;
     return true;
 }
@@ -174,10 +168,14 @@ static void evict_machine(struct member *member) {
     }
 }
 
+static bool may_boot(const struct member *member) {
+    return member->has_old_disk && !member->has_lent_disk;
+}
+
 static void boot_old_disk(struct member *member) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
         member = &world.members[i];
-        if (member->has_old_disk && set_count(world_roster()) < STORES_AT_ONCE_MAX) {
+        if (may_boot(member) && set_count(world_roster()) < STORES_AT_ONCE_MAX) {
             tally("disks", "booted again");
             trace(member, "FAULT it boots with its old disk");
             member->is_retired = member->should_drain = member->has_old_disk = false;
@@ -202,16 +200,12 @@ static void start_empty_group(struct member *member) {
         group |= set_of(world.stores_used);
         member_add(world.stores_used, draw(DICE_SCHEDULE, 1000));
     }
-    world.network_heals_ms = faults_end_ms();
     trace(NULL, "FAULT %s start empty, and reach only each other", text_of_set(group).chars);
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
-        world.blocked[i] = set_has(group, i) ? ~group : group;
-    }
-    network_changed();
+    faults_split(group, faults_end_ms());
 }
 
 static void boot_renamed_disk(struct member *old) {
-    for (old = world.members; old < world.members + world.stores_used && !old->has_old_disk;) {
+    for (old = world.members; old < world.members + world.stores_used && !may_boot(old);) {
         old++;
     }
     if (old == world.members + world.stores_used || world.stores_used == STORES_MAX ||
@@ -230,7 +224,8 @@ static void boot_renamed_disk(struct member *old) {
     memset(old->disk, 0, sizeof(old->disk));
     memset(old->tombstones, 0, sizeof(old->tombstones));
     member->starts = 1; /* so it keeps that data_dir */
-    member->is_empty = old->has_old_disk = false;
+    member->is_empty = false;
+    old->has_lent_disk = true;
     member->has_renamed_disk = member->may_be_refused = true;
 }
 

@@ -63,6 +63,9 @@ void outage_depart_together(struct cluster *cluster) {
 
 void outage_cancel_one_drain(struct cluster *cluster) {
     const struct servers leavers = some_members(cluster, 2, NULL);
+    if (!store_of(cluster)->is_strict) {
+        return; /* only has_quorum_writes protects reads from overlapping changes */
+    }
     step_begin_outage(cluster, "one of two drains is cancelled");
     procedure_begin_drain(cluster, leavers.all[0]);
     procedure_begin_drain(cluster, leavers.all[1]);

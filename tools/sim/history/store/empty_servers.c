@@ -3,7 +3,7 @@
 #include "tools/sim/history/operator/choices.h"
 #include "tools/sim/history/store/repairs.h"
 
-enum { FAR_SIDE = 1 };
+enum { FAR_SIDE = 1, NEWCOMERS = 5, STEP_MS = 100, START_STEPS_MAX = 10, WATCH_STEPS = 100 };
 
 /* The clients would notice only a quorum of such copies. */
 static void judge_far_side(struct cluster *cluster) {
@@ -42,13 +42,47 @@ void outage_start_empty_group(struct cluster *cluster) {
     stay_apart(cluster);
 }
 
-void outage_start_unanswered(struct cluster *cluster) {
-    const struct machine_seeds seeds = {.count = 1, .hosts = {any_member(cluster)->machine.host}};
-    step_begin_outage(cluster, "no seed of an empty server answers");
+static struct server *add_far(struct cluster *cluster, const struct server *seed) {
+    const struct machine_seeds seeds = {.count = 1, .hosts = {seed->machine.host}};
     struct server *server = cluster_add(cluster, ROLE_PLAIN, emptiest_zone(cluster, ROLE_PLAIN));
     cluster_note(cluster, "  add %s on the far side", server->machine.name);
     machine_set_side(&server->machine, FAR_SIDE);
     machine_set_seeds(&server->machine, &seeds);
     machine_start(&server->machine);
+    return server;
+}
+
+void outage_start_unanswered(struct cluster *cluster) {
+    const struct server *seed = any_member(cluster);
+    step_begin_outage(cluster, "no seed of an empty server answers");
+    (void)add_far(cluster, seed);
     stay_apart(cluster);
+}
+
+static void watch_minority(struct cluster *cluster, uint32_t steps) {
+    for (; steps > 0; steps--) {
+        cluster_wait_ms(cluster, STEP_MS);
+        const struct servers side = cluster_side(cluster, FAR_SIDE);
+        for (uint32_t i = 0; i < side.count; i++) {
+            if (henge_node_has_majority(side.all[i]->machine.node)) {
+                store_report(store_of(cluster), FINDING_TWO_MAJORITIES,
+                             "%s has a majority on the far side", side.all[i]->machine.name);
+            }
+        }
+    }
+}
+
+void outage_grow_minority(struct cluster *cluster) {
+    struct server *partitioned = any_member(cluster), *seed = partitioned;
+    step_begin_outage(cluster, "five servers start on a minority's side");
+    act_isolate(cluster, partitioned, false);
+    cluster_wait(cluster, DEATH_PERIODS);
+    for (uint32_t i = 0; i < NEWCOMERS; i++) {
+        struct server *server = add_far(cluster, seed);
+        server->may_lack_vote = true;
+        seed = chance(&cluster->random, 50) ? server : partitioned;
+        watch_minority(cluster, between(&cluster->random, 1, START_STEPS_MAX));
+    }
+    watch_minority(cluster, WATCH_STEPS);
+    act_reconnect(cluster);
 }

@@ -9,5 +9,7 @@
 void outage_start_empty_group(struct cluster *cluster);
 /* None of a new server's seeds answers. */
 void outage_start_unanswered(struct cluster *cluster);
+/* Five start within 5 s next to a partitioned member. None may claim a majority. */
+void outage_grow_minority(struct cluster *cluster);
 
 #endif

@@ -205,6 +205,7 @@ void step_admit(struct cluster *cluster, struct server *server, enum admission a
     struct store *store = store_of(cluster);
     const uint32_t polls = ADMISSION_PATIENCE * cluster->shape.period_ms / POLL_MS;
     store->counts.old_disks++;
+    store_excuse_old_disk(store, server);
     engine_of(server)->arrivals = engine_of(server)->deleted_rows = 0;
     engine_of(server)->fatal_delete =
         chance(&cluster->random, 40) ? between(&cluster->random, 1, 20) : 0;

@@ -162,6 +162,7 @@ static void collect(struct store *store, const struct engine *via) {
     for (uint32_t key = 0; key < STORE_KEYS && engine_is_open(via); key++) {
         const uint64_t dropped = request_collect(via, key, guesses);
         store->deleted[key] |= dropped;
+        store->collected[key] |= dropped;
         store->counts.collections += dropped != 0;
     }
 }
@@ -288,6 +289,12 @@ void store_start_restored(struct store *store, struct server *server, const stru
     engine_vouch_for_disk(&server->machine);
     server_lose_data(server);
     act_start(store->cluster, server, DISK_KEPT);
+}
+
+void store_excuse_old_disk(struct store *store, const struct server *server) {
+    for (uint32_t key = 0; key < STORE_KEYS && !store->is_strict; key++) {
+        store->revivable[key] |= engine_of(server)->rows[key].records & store->collected[key];
+    }
 }
 
 bool store_has_capacity(const struct store *store) {

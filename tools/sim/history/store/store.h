@@ -35,9 +35,9 @@ struct store {
     uint32_t ticks, writes_sent;
     /* The records that a read must return, and those that it must not. */
     uint64_t acknowledged[STORE_KEYS], deleted[STORE_KEYS];
-    uint64_t
-        revivable[STORE_KEYS]; /* deleted records on a disk for which the operator has vouched */
-    size_t founded_bytes;      /* the most that one member's transfers had saved at the start */
+    uint64_t collected[STORE_KEYS]; /* deleted, and their tombstones have been dropped */
+    uint64_t revivable[STORE_KEYS]; /* deleted records on an old disk that nothing has to check */
+    size_t founded_bytes; /* the most that one member's transfers had saved at the start */
     /* Writes that an eviction has given up, and those of them that a restored disk must deliver. */
     uint64_t given_up[STORE_KEYS], salvaged[STORE_KEYS];
     uint64_t tracked_rings;      /* for copies_track */
@@ -69,6 +69,9 @@ void store_give_up(struct store *store);
 /* Starts a stopped member with is_restored, which may bring back the deleted records among
  * `rows`. */
 void store_start_restored(struct store *store, struct server *server, const struct row *rows);
+/* Call this when an old disk has booted. Unless all members have the option, it may bring back the
+ * records whose tombstones have been dropped. */
+void store_excuse_old_disk(struct store *store, const struct server *server);
 /* In a strict store, waits for the checks of copies.h. Faults may be in effect. */
 void store_judge_availability(struct store *store);
 /* Waits until the server, which has no place, gets one, and requires that it has its data then. */
