@@ -8,8 +8,11 @@ enum { FORMER_MEMBER_BYTES = 96, PATIENCE = 60 /* in periods */ };
 /* So few members each own the whole ring, which is one range. Further ones split it up. */
 enum { WHOLE_RING_MEMBERS = 3, SPLIT_RING_BYTES = 256 };
 
+/* A disk that was restored under a new name also has its previous owner's files, set aside. */
 static size_t saved_bytes(const struct server *server) {
-    return directory_bytes(server->machine.data_dir, ".store-");
+    char own[HENGE_NAME_BYTES + sizeof(".store-")];
+    snprintf(own, sizeof(own), "%s.store-", server->machine.name);
+    return directory_bytes(server->machine.data_dir, own);
 }
 
 /* A former member may leave a short record, but no ranges. The ring and the ranges of the others
