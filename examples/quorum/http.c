@@ -14,6 +14,10 @@
 
 enum { IDLE_TIMEOUT_S = 60, CONNECTIONS_MAX = 16384 };
 
+/* libmicrohttpd clears this much after each request. It also parses a key as a query, which takes
+ * up to 16 KiB. */
+enum { CONNECTION_BYTES = 20 * 1024 };
+
 enum stage { READING_HEADERS = 0, READING_BODY, SUCCEEDED, FAILED };
 
 /* One request and its response. */
@@ -222,6 +226,7 @@ struct MHD_Daemon *http_start(struct coordinator *coordinator) {
         MHD_OPTION_NOTIFY_COMPLETED, end_exchange, NULL,
         MHD_OPTION_CONNECTION_LIMIT, connections_per_loop(store),
         MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_TIMEOUT_S,
+        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES,
         MHD_OPTION_END);
     /* clang-format on */
     if (http == NULL) {

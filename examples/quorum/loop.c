@@ -7,6 +7,8 @@
 #include "quorum.h"
 #include "replica.h"
 
+#include <stdlib.h>
+
 struct loop {
     struct worker *worker;
     struct coordinator coordinator;
@@ -30,9 +32,10 @@ static bool has_work(const struct loop *loop) {
 }
 
 void loop_run(struct worker *worker) {
-    struct loop loop = {.worker = worker,
-                        .coordinator = {.worker = worker, .retry_ns = NEVER},
-                        .replica = {.worker = worker}};
+    struct loop loop = {
+        .worker = worker,
+        .coordinator = {.worker = worker, .replica = &loop.replica, .retry_ns = NEVER},
+        .replica = {.worker = worker}};
     struct MHD_Daemon *http = http_start(&loop.coordinator);
 
     while (!worker->store->is_stopping || has_work(&loop)) {
@@ -45,4 +48,5 @@ void loop_run(struct worker *worker) {
         rpc_wait(worker, http_fd(http), http_ns < retry_ns ? http_ns : retry_ns);
     }
     http_stop(http);
+    free(loop.coordinator.payload.bytes);
 }

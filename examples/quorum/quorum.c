@@ -56,28 +56,45 @@ static void compare_versions(struct operation *operation, const struct response 
     }
 }
 
+static void count_response(struct operation *operation, const struct response *response) {
+    if (!response->has_reply) {
+        return;
+    }
+    add_vote(&operation->replied, &operation->route, response);
+    if (operation->step == READ) {
+        compare_versions(operation, response);
+    }
+}
+
 /* --- Rounds --- */
 
-/* Routes the key, which is wait-free, and sends the record to its owners. */
-static void ask_owners(struct operation *operation) {
-    struct worker *worker = operation->coordinator->worker;
+/* Routes the key, which is wait-free, and sends the record to its owners. This member's own copy is
+ * read directly. Its vote alone is no quorum, so a step always ends in quorum_receive. */
+static void ask_owners(struct operation *operation, const struct henge_view *view) {
+    struct coordinator *coordinator = operation->coordinator;
+    struct henge_owners *route = &operation->route;
+    struct buffer *payload = &coordinator->payload;
     const uint64_t hash = record_hash(&operation->record);
-    const struct henge_view *view;
-    henge_reader_begin(worker->reader, &view);
     const struct request request = {.kind = operation->step,
                                     .rings = henge_view_rings_fingerprint(view, NULL),
                                     .span = {hash, hash}};
-    if (henge_view_locate_all(view, hash, REPLICAS, &operation->route) != HENGE_OK) {
-        operation->route = (struct henge_owners){0}; /* the ring is empty */
+    if (henge_view_locate_all(view, hash, REPLICAS, route) != HENGE_OK) {
+        return; /* the ring is empty */
     }
-    henge_reader_end(worker->reader);
-
     const struct record key_only = {.key = operation->record.key};
-    worker->scratch.size = 0;
-    record_append(&worker->scratch, operation->step == READ ? &key_only : &operation->record);
-    operation->replied = operation->agreeing = (struct votes){0};
-    operation->round = rpc_ask_owners(worker, operation, &operation->route, &request,
-                                      buffer_slice(&worker->scratch));
+    payload->size = 0;
+    record_append(payload, operation->step == READ ? &key_only : &operation->record);
+
+    for (uint32_t i = 0; i < route->owners_count + route->pending_count; i++) {
+        const uint32_t slot = route->owners[i].endpoint.slot;
+        if (operation->step == READ && slot == henge_view_self(view)) {
+            const struct response own =
+                replica_read(coordinator->replica, view, &request, buffer_slice(payload));
+            count_response(operation, &own);
+        } else {
+            rpc_send(operation->round, slot, &request, buffer_slice(payload));
+        }
+    }
 }
 
 /* Members reject each other's requests until they have seen the same ring change, so a round that
@@ -97,13 +114,18 @@ static void retry_if_failed(struct operation *operation) {
 
 /* A minority gives up immediately, because the majority may have moved its keys. */
 static void start_round(struct operation *operation) {
-    const struct store *store = operation->coordinator->worker->store;
-    if (!henge_transfers_sees_majority(store->transfers) ||
+    struct worker *worker = operation->coordinator->worker;
+    const struct henge_view *view;
+    if (!henge_transfers_sees_majority(worker->store->transfers) ||
         monotonic_ns() >= operation->deadline_ns) {
         operation->finish(operation->context, false);
         return;
     }
-    ask_owners(operation);
+    operation->round = rpc_open(worker, operation);
+    operation->replied = operation->agreeing = (struct votes){0};
+    henge_reader_begin(worker->reader, &view);
+    ask_owners(operation, view);
+    henge_reader_end(worker->reader);
     retry_if_failed(operation);
 }
 
@@ -160,12 +182,7 @@ void quorum_receive(const struct henge_message_event *event) {
     if (operation == NULL) {
         return; /* its step has already had a quorum */
     }
-    if (response.has_reply) {
-        add_vote(&operation->replied, &operation->route, &response);
-    }
-    if (response.has_reply && operation->step == READ) {
-        compare_versions(operation, &response);
-    }
+    count_response(operation, &response);
     if (!is_quorum(operation->replied)) {
         retry_if_failed(operation);
         return;

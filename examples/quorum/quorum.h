@@ -6,10 +6,12 @@
 #ifndef EXAMPLES_QUORUM_QUORUM_H
 #define EXAMPLES_QUORUM_QUORUM_H
 
-#include "rpc.h"
+#include "replica.h"
 
 struct coordinator {
     struct worker *worker;
+    struct replica *replica;   /* of the same loop */
+    struct buffer payload;     /* of the requests that are being sent */
     struct operation *retries; /* whose last round has failed */
     uint64_t retry_ns;         /* when they start again, or NEVER */
 };

@@ -76,14 +76,18 @@ static void merge(struct worker *worker, const struct henge_view *view, struct s
 /* Returns whether every owner has executed the request. */
 static bool send_to_all(struct worker *worker, struct purge *purge, enum request_kind kind) {
     purge->request.kind = kind;
-    struct round *round = rpc_ask_owners(worker, purge, &purge->route, &purge->request,
-                                         buffer_slice(&purge->tombstones));
+    const uint32_t owners = purge->route.owners_count + purge->route.pending_count;
+    struct round *round = rpc_open(worker, purge);
+    for (uint32_t i = 0; i < owners; i++) {
+        rpc_send(round, purge->route.owners[i].endpoint.slot, &purge->request,
+                 buffer_slice(&purge->tombstones));
+    }
     struct response response;
     uint32_t replies = 0;
     while (await_reply(round, &response)) {
         replies++;
     }
-    return replies == purge->route.owners_count + purge->route.pending_count;
+    return replies == owners;
 }
 
 /* Adds the tombstones of the page in worker->scratch to the list, if all owners confirm them. */

@@ -5,8 +5,6 @@
  */
 #include "replica.h"
 
-#include "rpc.h"
-
 #include <stdlib.h>
 
 /* A disk that is slow or hung must not fill the memory. The other owners still form a quorum. */
@@ -66,6 +64,17 @@ static struct reply read_records(struct worker *worker, const struct henge_view 
         disk_get(&worker->disk, &wanted, out);
     }
     return reply;
+}
+
+struct response replica_read(struct replica *replica, const struct henge_view *view,
+                             const struct request *request, struct slice records) {
+    struct response response = {.slot = henge_view_self(view),
+                                .has_reply = accepts(replica, view, request)};
+    if (response.has_reply) {
+        response.reply = read_records(replica->worker, view, request, records);
+        response.records = buffer_slice(&replica->worker->scratch);
+    }
+    return response;
 }
 
 /* --- Writes --- */

@@ -5,7 +5,7 @@
 #ifndef EXAMPLES_QUORUM_REPLICA_H
 #define EXAMPLES_QUORUM_REPLICA_H
 
-#include "store.h"
+#include "rpc.h"
 
 struct replica {
     struct worker *worker;
@@ -16,6 +16,11 @@ struct replica {
 
 /* Handles a HENGE_REQUEST_RECEIVED. */
 void replica_serve(struct replica *replica, const struct henge_message_event *event);
+
+/* Executes a READ of this thread's coordinator, under the same rules as one that has been sent. The
+ * response points into worker->scratch. Call it in the section of the view. */
+struct response replica_read(struct replica *replica, const struct henge_view *view,
+                             const struct request *request, struct slice records);
 
 /* Hands the accepted writes to the writer, all together. */
 void replica_submit(struct replica *replica);

@@ -28,7 +28,7 @@ bool rpc_parse(const struct henge_message_event *event, void *header_out, size_t
 
 /* --- Rounds --- */
 
-static struct round *open_round(struct worker *worker, void *waiter) {
+struct round *rpc_open(struct worker *worker, void *waiter) {
     struct round *round = allocate(sizeof(*round));
     *round = (struct round){.worker = worker, .waiter = waiter};
     worker->rounds++;
@@ -42,9 +42,8 @@ static void free_if_over(struct round *round) {
     }
 }
 
-/* A member that is dead, or whose queue is full, simply does not reply. */
-static void send_request(struct round *round, uint32_t slot, const struct request *request,
-                         struct slice records) {
+void rpc_send(struct round *round, uint32_t slot, const struct request *request,
+              struct slice records) {
     const struct henge_message message = {.size_bytes = sizeof(message),
                                           .target = HENGE_TO_MEMBER,
                                           .slot = slot,
@@ -56,15 +55,6 @@ static void send_request(struct round *round, uint32_t slot, const struct reques
                                   NULL) == HENGE_OK) {
         round->outstanding++;
     }
-}
-
-struct round *rpc_ask_owners(struct worker *worker, void *waiter, const struct henge_owners *route,
-                             const struct request *request, struct slice records) {
-    struct round *round = open_round(worker, waiter);
-    for (uint32_t i = 0; i < route->owners_count + route->pending_count; i++) {
-        send_request(round, route->owners[i].endpoint.slot, request, records);
-    }
-    return round;
 }
 
 void *rpc_receive(const struct henge_message_event *event, struct response *response_out) {
@@ -124,8 +114,8 @@ struct round *pull_ask(struct worker *worker, struct pull *pull) {
     page.span.last = disk_read_page(&worker->disk, page.span, &worker->scratch);
     page.digest = henge_ring_hash(worker->scratch.bytes, worker->scratch.size);
 
-    struct round *round = open_round(worker, pull);
-    send_request(round, pull->slot, &page, (struct slice){0});
+    struct round *round = rpc_open(worker, pull);
+    rpc_send(round, pull->slot, &page, (struct slice){0});
     return round;
 }
 

@@ -43,14 +43,17 @@ struct response {
 struct round {
     struct worker *worker;
     void *waiter;         /* the caller's state; NULL once the round is closed */
-    unsigned outstanding; /* responses. It starts at 0 if no request could be sent. */
+    unsigned outstanding; /* responses */
 };
 
 uint64_t monotonic_ns(void);
 
-/* Starts a round with a request to every owner and pending owner, which may include this member. */
-struct round *rpc_ask_owners(struct worker *worker, void *waiter, const struct henge_owners *route,
-                             const struct request *request, struct slice records);
+struct round *rpc_open(struct worker *worker, void *waiter);
+
+/* Adds a request to the round. The member may be this one. One that is dead, or whose queue is
+ * full, simply does not reply. */
+void rpc_send(struct round *round, uint32_t slot, const struct request *request,
+              struct slice records);
 
 /* Handles a HENGE_REQUEST_ENDED. Returns the waiter of its round, or NULL if that is closed. */
 void *rpc_receive(const struct henge_message_event *event, struct response *response_out);
