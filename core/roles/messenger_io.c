@@ -32,6 +32,12 @@ struct inboxes *messenger_io_inboxes(struct henge_node *node) {
     return made;
 }
 
+bool messenger_io_is_idle(const struct henge_node *node) {
+    struct waker *const *wakers = node->runtime->wakers;
+    return waker_is_asleep(wakers[ROLE_IO]) && waker_is_asleep(wakers[ROLE_DETECTOR]) &&
+           waker_is_asleep(wakers[ROLE_GOSSIP]) && transport_is_quiet(node->runtime->transport);
+}
+
 bool messenger_io_should_yield(const struct henge_node *node) {
     struct waker *const *wakers = node->runtime->wakers;
     return waker_is_woken(wakers[ROLE_IO]) || waker_is_woken(wakers[ROLE_DETECTOR]);

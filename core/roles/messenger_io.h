@@ -28,6 +28,8 @@ struct messenger_io {
 struct messenger_io messenger_io_of(const struct henge_node *node);
 /* Returns the node's inbox table, which the first call creates, or NULL if out of memory. */
 struct inboxes *messenger_io_inboxes(struct henge_node *node);
+/* A hint that all threads of the runtime are asleep, and none has been woken. */
+bool messenger_io_is_idle(const struct henge_node *node);
 /* A hint that a thread that answers probes has been woken, but has not run yet. */
 bool messenger_io_should_yield(const struct henge_node *node);
 

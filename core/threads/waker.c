@@ -30,6 +30,10 @@ bool waker_is_woken(struct waker *waker) {
     return atomic_load_explicit(&waker->state, memory_order_relaxed) == WAKER_WOKEN;
 }
 
+bool waker_is_asleep(struct waker *waker) {
+    return atomic_load_explicit(&waker->state, memory_order_relaxed) == WAKER_SLEEPING;
+}
+
 void futex_wait(_Atomic uint32_t *word, uint32_t expected, uint64_t timeout_ns) {
     struct timespec timeout = {.tv_sec = (time_t)(timeout_ns / NS_PER_S),
                                .tv_nsec = (long)(timeout_ns % NS_PER_S)};

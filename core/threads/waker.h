@@ -39,6 +39,8 @@ void waker_sleep(struct waker *waker, uint64_t timeout_ns);
 void waker_wake(struct waker *waker);
 /* Any thread. A hint that the consumer was woken but has not run yet. */
 bool waker_is_woken(struct waker *waker);
+/* Any thread. A hint that the consumer sleeps, and that no other thread has woken it. */
+bool waker_is_asleep(struct waker *waker);
 
 /* A plain futex, for callers that wait for a result. Waits while *word == expected. */
 void futex_wait(_Atomic uint32_t *word, uint32_t expected, uint64_t timeout_ns);

@@ -106,9 +106,10 @@ struct henge_messenger_options {
      * or parts such as queries and repair, their own threads and queues. A member with no messenger
      * for the service refuses the connection. Broadcasts reach all services. */
     uint64_t service;
-    /* 32 requests for an idle member are flushed before the next poll only if they total at least
-     * this many bytes; default 0. The early flush lets both sides work concurrently, but costs a
-     * write and a wake-up. Set it to 16384 to save CPU time when pipelining small requests. */
+    /* If 32 requests for an idle member are all that is waiting to be sent, they are flushed before
+     * the next poll, provided that they total at least this many bytes; default 0. The early flush
+     * lets both sides work concurrently, but costs a write and a wake-up. Set it to 16384 to save
+     * CPU time when pipelining small requests to one member. */
     uint64_t early_flush_bytes;
 };
 
@@ -142,9 +143,10 @@ HENGE_PUBLIC int henge_messenger_fd(const struct henge_messenger *messenger);
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_messenger_poll(struct henge_messenger *messenger, uint64_t now_ns, uint64_t *next_ns_out);
 
-/* Like henge_messenger_poll, but does not look for input, which saves a system call. An event loop
- * calls it just before it sleeps, to send what it has queued, and calls henge_messenger_poll only
- * if the descriptor is readable or *next_ns_out has come. [non-blocking] */
+/* Sends what is queued, and sets *next_ns_out like henge_messenger_poll, but does not look for
+ * input, which saves a system call. An event loop calls it just before it sleeps. It must still
+ * call henge_messenger_poll when the descriptor is readable or that time has come.
+ * [non-blocking] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_messenger_flush(struct henge_messenger *messenger, uint64_t now_ns, uint64_t *next_ns_out);
 
@@ -214,9 +216,8 @@ struct henge_message {
  *                    messenger's own is not.
  *
  * Messages are batched, so that many small ones share one system call and one encrypted record. A
- * batch is sent by the next henge_messenger_poll, flush or wait, or earlier once more
- * than 60 KiB are queued for one member, or 32 requests for a member that has no others to answer
- * (see early_flush_bytes). [non-blocking] */
+ * batch is sent by the next henge_messenger_poll, flush or wait, or earlier once more than 60 KiB
+ * are queued for one connection (see also early_flush_bytes). [non-blocking] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_send(struct henge_messenger *messenger,
                                                            const struct henge_message *message);
 

@@ -314,6 +314,10 @@ bool transport_is_behind(const struct transport *transport) {
     return transport->is_behind;
 }
 
+bool transport_is_quiet(struct transport *transport) {
+    return transport->driver->is_quiet != NULL && transport->driver->is_quiet(transport);
+}
+
 void transport_wake(struct transport *transport) {
     transport->driver->wake(transport);
 }

@@ -144,6 +144,7 @@ struct proactor_driver {
      * transport->now_ns after sleeping. */
     void (*wait)(struct transport *transport, uint64_t timeout_ns);
     void (*wake)(struct transport *transport);
+    bool (*is_quiet)(struct transport *transport); /* optional: see transport_is_quiet */
 
     /* See transport.h. `due` covers only the driver's own work. */
     int (*descriptor)(struct transport *transport);

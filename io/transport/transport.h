@@ -4,8 +4,8 @@
  * proactor.c, proactor_stream.c and transport_create.c implement it on top of a driver: io_uring,
  * epoll, memory (all endpoints in one transport), or the application's own (henge/transport.h).
  * Operations are asynchronous, and transport_poll delivers their completions to the sink. All
- * functions except transport_wake must be called on the I/O thread, although another thread may
- * call endpoint_open and endpoint_discard while the endpoint is not attached.
+ * functions except transport_wake and transport_is_quiet must be called on the I/O thread, although
+ * another thread may call endpoint_open and endpoint_discard while the endpoint is not attached.
  *
  * A transport serves many endpoints. An endpoint is one node's UDP socket and TCP listener, on the
  * same address and port. The limits are in struct transport_settings.
@@ -218,6 +218,10 @@ uint64_t transport_now(const struct transport *transport);
  * a batch limit, a receive must be restarted, or the buffers ran out. A socket for which the kernel
  * is out of memory does not count, and is retried ten times a second. */
 bool transport_is_behind(const struct transport *transport);
+
+/* A hint that no packet has woken the I/O thread since it last entered the kernel. It makes no
+ * system call, and returns false if the driver cannot tell without one. Any thread. */
+bool transport_is_quiet(struct transport *transport);
 
 /* Interrupts a waiting poll, or the next one if none is waiting. Any thread. It costs a system
  * call, which callers avoid while the I/O thread is awake (core/threads/waker.h). */

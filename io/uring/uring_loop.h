@@ -125,6 +125,8 @@ struct io_uring_sqe *uring_entry(struct uring_loop *loop);
 void uring_enter_no_wait(struct uring_loop *loop);
 /* Returns false if that call would have no effect. */
 bool uring_has_kernel_work(const struct uring_loop *loop);
+/* See transport_is_quiet. Any thread. */
+bool uring_is_quiet(struct transport *transport);
 /* Submits the queue, and sleeps until there are completions, for at most timeout_ns. */
 void uring_wait(struct uring_loop *loop, uint64_t timeout_ns);
 

@@ -446,6 +446,7 @@ const struct proactor_driver uring_driver = {
     .stream_try = uring_stream_try,
     .wait = uring_driver_wait,
     .wake = uring_wake,
+    .is_quiet = uring_is_quiet,
     .descriptor = uring_descriptor,
     .due = uring_due,
 };

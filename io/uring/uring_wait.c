@@ -61,13 +61,18 @@ struct io_uring_sqe *uring_entry(struct uring_loop *loop) {
 
 /* With IORING_SETUP_TASKRUN_FLAG, shared memory shows whether an enter would yield anything, which
  * saves a polling thread the system call. */
+static bool is_quiet(const struct uring_loop *loop) {
+    return (loop->setup_flags & IORING_SETUP_TASKRUN_FLAG) != 0 &&
+           (io_uring_smp_load_acquire(loop->ring.sq.kflags) &
+            (IORING_SQ_TASKRUN | IORING_SQ_CQ_OVERFLOW)) == 0;
+}
+
+bool uring_is_quiet(struct transport *transport) {
+    return is_quiet(uring_loop_of(transport));
+}
+
 bool uring_has_kernel_work(const struct uring_loop *loop) {
-    if ((loop->setup_flags & IORING_SETUP_TASKRUN_FLAG) == 0) {
-        return true;
-    }
-    const uint32_t flags = io_uring_smp_load_acquire(loop->ring.sq.kflags);
-    return (flags & (IORING_SQ_TASKRUN | IORING_SQ_CQ_OVERFLOW)) != 0 ||
-           io_uring_sq_ready(&loop->ring) > 0;
+    return !is_quiet(loop) || io_uring_sq_ready(&loop->ring) > 0;
 }
 
 void uring_enter_no_wait(struct uring_loop *loop) {

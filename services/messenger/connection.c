@@ -12,6 +12,7 @@
  * The I/O thread drops a connection whose hello is late, or that arrives in a large burst. No
  * message has been sent by then, so the client keeps its queue and reconnects. */
 #include "base/hash.h"
+#include "services/messenger/links.h"
 #include "services/messenger/messenger_internal.h"
 #include <string.h>
 
@@ -401,8 +402,9 @@ static void unindex(struct henge_messenger *messenger, const struct connection *
     } else if (stream != NULL && *stream == connection->stream) {
         (void)map_remove(&messenger->by_member, connection_key(connection));
     }
-    if (messenger->last_target == connection) {
-        messenger->last_target = NULL;
+    struct connection **cached = target_entry(messenger, connection->slot, connection->service);
+    if (*cached == connection) {
+        *cached = NULL;
     }
     if (messenger->last_source == connection) {
         messenger->last_source = NULL;

@@ -1,5 +1,6 @@
 /* services/messenger/handshake.c - the exchange of hellos that opens a connection (message.h), and
  * the derivation of the session keys. */
+#include "services/messenger/links.h"
 #include "services/messenger/messenger_internal.h"
 #include <endian.h>
 #include <string.h>

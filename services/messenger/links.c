@@ -7,6 +7,7 @@
  *
  * A replica's peers poll promptly, so its messenger does not wait for that timeout. It pings a
  * connection on which replies are overdue, and a ping without a pong is a failure too. */
+#include "services/messenger/links.h"
 #include "services/messenger/messenger_internal.h"
 #include <string.h>
 

@@ -49,6 +49,7 @@
 #include "services/messenger/message.h"
 #include "services/messenger/sampler_state.h"
 #include "services/messenger/send_queue.h"
+#include "services/messenger/yielding.h"
 #include "core/queues/inbox.h"
 #include "core/roles/messenger_io.h"
 #include "core/service/service.h"
@@ -70,7 +71,8 @@ enum {
      * them, it gets only what its current messages need. */
     FULL_BLOCKS_SHARED = 64,
     INPUT_SHARED_BYTES = 8 << 20,
-    INPUT_BYTES_MIN = 2 * 1024
+    INPUT_BYTES_MIN = 2 * 1024,
+    TARGETS_CACHED = 256
 };
 
 enum connection_state {
@@ -210,16 +212,14 @@ struct henge_messenger {
     struct seal_sender sender; /* nonces for hellos */
     struct seal_run run;       /* sent in hellos: io/crypto/seal.h */
     uint64_t generation;       /* of the node */
-    uint64_t slice_checked_ns; /* core/threads/priority.h */
-    uint64_t busy_bytes;       /* of records since the last check */
-    uint64_t view_number;      /* the view that the connections were last checked against */
+    struct yielding yielding;
+    uint64_t view_number; /* the view that the connections were last checked against */
 
     struct connection **connections; /* indexed by stream slot; grows */
     uint32_t connections_capacity;
     struct list_link live; /* the connections that are not CLOSING */
     uint32_t live_count, incoming_count;
     struct map by_member;           /* target_key -> stream that was opened to it */
-    struct connection *last_target; /* caches the last by_member lookup, or NULL */
     struct map by_serial;           /* serial of a server -> its stream */
     struct connection *last_source; /* caches the last by_serial lookup, or NULL */
     uint32_t last_serial;
@@ -257,6 +257,7 @@ struct henge_messenger {
     char name[HENGE_NAME_BYTES];
     struct log_pace limit_paces[LIMITS];
 
+    struct connection *targets[TARGETS_CACHED]; /* a cache of by_member: see target_entry */
     struct messenger_io io;
     struct keys_copy keys;
     struct aead aead;
@@ -264,6 +265,11 @@ struct henge_messenger {
 
 static inline const struct seal_keyring *messenger_keyring(struct henge_messenger *messenger) {
     return &shared_keys_get(messenger->io.keys, &messenger->keys)->keyring;
+}
+
+/* Comparing numbers is safe, because a view's number is published before the view. */
+static inline bool messenger_has_current_view(const struct henge_messenger *messenger) {
+    return counter_get(messenger->env->gossip.view_number) == messenger->view_number;
 }
 
 static inline bool connection_has_unsent(const struct connection *connection) {
@@ -285,6 +291,11 @@ static inline uint64_t target_key(uint32_t slot, uint16_t service) {
 }
 static inline uint64_t connection_key(const struct connection *connection) {
     return target_key(connection->slot, connection->service);
+}
+/* The cache is direct-mapped. An entry is NULL, or a connection to any target that maps to it. */
+static inline struct connection **target_entry(struct henge_messenger *messenger, uint32_t slot,
+                                               uint32_t service) {
+    return &messenger->targets[(slot * 37 + service) % TARGETS_CACHED];
 }
 /* Accepts a connection from another member, and takes ownership of its descriptor. */
 void connection_accept(struct henge_messenger *messenger, const struct inbox_connection *accepted,
@@ -319,12 +330,6 @@ void connection_check(struct henge_messenger *messenger, struct connection *conn
 void connection_drained(struct henge_messenger *messenger, struct connection *connection,
                         enum queue_kind kind);
 
-/* yielding.c */
-/* Yields if a henge thread is waiting for the CPU, then runs the messenger's own transport. */
-void yield_and_wait(struct henge_messenger *messenger, uint64_t now_ns, uint64_t timeout_ns);
-/* Call it for each record queued, sent or received: megabytes may pass between two polls. */
-void yield_after_record(struct henge_messenger *messenger, uint32_t bytes);
-
 /* handshake.c */
 /* Builds this side's hello in connection.hello_out. */
 void handshake_begin(struct henge_messenger *messenger, struct connection *connection);
@@ -349,78 +354,6 @@ uint64_t sampler_deadline(const struct henge_messenger *messenger);
 /* Called when the peer has closed, reset or refused the connection. */
 void sampler_connection_failed(struct henge_messenger *messenger,
                                const struct connection *connection);
-
-/* probes.c */
-#define PROBING_NS (10 * NS_PER_S) /* after the last failure */
-/* A trial connection only tests the path to a member. It is filed under a service that a watched
- * messenger never uses. Its hello also has a different messenger ID, so that the server closes the
- * previous trial, whose FIN may never arrive, and not the messenger's regular connection. */
-enum { LINKS_TRIAL_SERVICE = HENGE_SERVICE_DAEMON, LINKS_TRIAL_ID_BIT = 0x8000 };
-
-static inline bool link_is_trial(const struct henge_messenger *messenger,
-                                 const struct connection *connection) {
-    return connection->service == LINKS_TRIAL_SERVICE &&
-           messenger->settings.service != LINKS_TRIAL_SERVICE;
-}
-
-/* Call both inside a read-side critical section. A trial that is in progress is not repeated. */
-void probes_send(struct henge_messenger *messenger, const struct henge_view *view);
-void trial_begin(struct henge_messenger *messenger, const struct henge_view *view, uint32_t slot);
-/* Both may close the trial. Call the first after connection_received. */
-void trial_received(struct henge_messenger *messenger, struct connection *trial);
-void trial_check(struct henge_messenger *messenger, struct connection *trial, uint64_t now_ns);
-
-/* links.c */
-/* May close the connection. Call it inside a read-side critical section. */
-void links_check(struct henge_messenger *messenger, const struct henge_view *view,
-                 struct connection *connection, uint64_t now_ns);
-void links_connected(struct henge_messenger *messenger, const struct connection *connection);
-void links_connect_failed(struct henge_messenger *messenger, const struct connection *connection);
-
-static inline struct link_table *links_of(const struct henge_messenger *messenger) {
-    return &messenger->env->evidence.links;
-}
-
-static inline bool links_are_watched(const struct henge_messenger *messenger) {
-    const struct evidence *evidence = &messenger->env->evidence;
-    return messenger->is_managed && messenger->settings.service != HENGE_SERVICE_DAEMON &&
-           evidence->stall_ns != 0 && evidence_is_watched(evidence);
-}
-
-static inline void link_answered(struct henge_messenger *messenger,
-                                 const struct connection *connection) {
-    if (messenger->is_managed && !connection->is_server) {
-        link_got_answer(links_of(messenger), connection->slot);
-        /* Other connections to the member prove nothing, because only large replies may be lost. */
-        if (connection->monitor.flow == FLOW_UNANSWERED) {
-            link_symptom_gone(links_of(messenger), connection->slot, SYMPTOM_NO_REPLIES);
-        }
-    }
-}
-
-static inline void link_keep_probing(struct henge_messenger *messenger,
-                                     const struct connection *connection) {
-    messenger->sampler.probing_ns = env_now_ns(messenger->env) + PROBING_NS;
-    (void)map_set(&messenger->sampler.probed_slots, connection->slot, 0);
-    if (!link_is_trial(messenger, connection)) {
-        messenger->sampler.probed_service = connection->service;
-    }
-}
-
-static inline void link_note_failure(struct henge_messenger *messenger,
-                                     const struct connection *connection,
-                                     enum link_symptom symptom) {
-    link_symptom_seen(links_of(messenger), connection->slot, symptom);
-    link_keep_probing(messenger, connection);
-}
-
-static inline void link_failed(struct henge_messenger *messenger,
-                               const struct connection *connection) {
-    if (links_are_watched(messenger) && !connection->is_server &&
-        !link_is_trial(messenger, connection)) {
-        link_note_failure(messenger, connection, SYMPTOM_UNANSWERED);
-    }
-}
 
 /* upkeep.c */
 /* Closes the connection if it is idle or broken. `elapsed_ns` is the time since the last check. */

@@ -1,6 +1,7 @@
 /* services/messenger/polling.c - a messenger's event loop: transport callbacks and timers. */
 #include "base/assert.h"
 #include "base/clock.h"
+#include "services/messenger/links.h"
 #include "services/messenger/messenger_internal.h"
 
 static bool has_events(const struct henge_messenger *messenger) {
@@ -125,6 +126,9 @@ static void process_inbox(struct henge_messenger *messenger) {
     const struct henge_view *view;
     struct inbox_connection *accepted = inbox_take_all(messenger->inbox);
     inbox_acknowledge(messenger->inbox);
+    if (accepted == NULL && messenger_has_current_view(messenger)) {
+        return;
+    }
     henge_reader_begin(messenger->reader, &view);
     messenger_check_view(messenger, view);
     for (; accepted != NULL; accepted = inbox_release(messenger->inbox, accepted)) {
@@ -151,20 +155,18 @@ static void flush(struct henge_messenger *messenger) {
     }
 }
 
-/* Everything that does not need the transport to look for input. */
-static void advance(struct henge_messenger *messenger, uint64_t now_ns) {
+static void poll_once(struct henge_messenger *messenger, uint64_t now_ns, uint64_t until_ns) {
     process_inbox(messenger);
     sampler_step(messenger, now_ns);
     requests_expire(messenger, now_ns);
     receive_unattended(messenger);
     connections_retry(messenger, now_ns);
     flush(messenger);
-}
-
-static void poll_once(struct henge_messenger *messenger, uint64_t now_ns, uint64_t until_ns) {
-    advance(messenger, now_ns);
-    until_ns = time_earlier(until_ns, deadline(messenger));
-    const bool may_sleep = !has_pending_work(messenger) && until_ns > now_ns;
+    if (until_ns > now_ns) {
+        until_ns =
+            has_pending_work(messenger) ? now_ns : time_earlier(until_ns, deadline(messenger));
+    }
+    const bool may_sleep = until_ns > now_ns;
     if (!messenger->shares_transport) {
         yield_and_wait(messenger, now_ns, may_sleep ? until_ns - now_ns : 0);
     } else if (may_sleep) {
@@ -214,9 +216,11 @@ enum henge_status henge_messenger_flush(struct henge_messenger *messenger, uint6
         return HENGE_STOPPED;
     }
     messenger_unlend(messenger);
-    advance(messenger, now_ns);
+    sampler_step(messenger, now_ns); /* new requests start its timer */
+    flush(messenger);
     if (!messenger->shares_transport) {
         transport_submit(messenger->transport);
+        yield_if_needed(messenger, now_ns);
     }
     *next_ns_out = next_poll_ns(messenger, now_ns);
     return HENGE_OK;

@@ -15,6 +15,7 @@
  * A trial also ends the symptoms that a ping cannot disprove: failed connects and lost replies.
  * One messenger at a time runs them, or the trials of many shards would saturate a slow link. */
 #include "base/hash.h"
+#include "services/messenger/links.h"
 #include "services/messenger/messenger_internal.h"
 
 #define TRIAL_NS NS_PER_S /* how long each step of a trial may take */

@@ -11,6 +11,7 @@
  * input when a request expires, the request becomes overdue, and times out only after that input
  * has been processed. The amount is fixed at that moment, so later traffic cannot extend it. */
 #include "base/clock.h"
+#include "services/messenger/links.h"
 #include "services/messenger/messenger_internal.h"
 
 static uint32_t index_of(const struct henge_messenger *messenger, const struct request *request) {

@@ -13,6 +13,7 @@
  * requests to this member. */
 #include "base/min_max.h"
 #include "core/service/node_hints.h"
+#include "services/messenger/links.h"
 #include "services/messenger/messenger_internal.h"
 
 enum {

@@ -2,6 +2,7 @@
  * connection. */
 #include "base/clock.h"
 #include "services/messenger/extensions.h"
+#include "services/messenger/links.h"
 #include "services/messenger/messenger_internal.h"
 #include "services/messenger/primary_route.h"
 #include <string.h>
@@ -36,7 +37,7 @@ enum henge_status connection_to(struct henge_messenger *messenger, const struct 
     struct henge_member member;
     const uint32_t *stream = map_find(&messenger->by_member, target_key(slot, service));
     struct connection *connection = stream != NULL ? connection_find(messenger, *stream) : NULL;
-    messenger->last_target = connection;
+    *target_entry(messenger, slot, service) = connection;
     if (connection == NULL) {
         if (henge_members_by_slot(view, slot, &member) != HENGE_OK ||
             (generation != 0 && generation != member.generation)) {
@@ -98,15 +99,16 @@ static uint32_t service_of(const struct henge_messenger *messenger,
                : INVALID_SERVICE;
 }
 
-/* Most messages have the same target as the previous one. Comparing view numbers is safe because a
- * view's number is published before the view. */
-static bool is_for_last_target(const struct henge_messenger *messenger,
-                               const struct henge_message *message) {
-    const struct connection *last = messenger->last_target;
-    return last != NULL && message->target == HENGE_TO_MEMBER && message->slot == last->slot &&
-           service_of(messenger, message) == last->service &&
-           (message->generation == 0 || message->generation == last->generation) &&
-           counter_get(messenger->env->gossip.view_number) == messenger->view_number;
+/* Returns the connection for HENGE_TO_MEMBER without entering a view, or NULL. */
+static struct connection *cached_connection(struct henge_messenger *messenger,
+                                            const struct henge_message *message) {
+    const uint32_t service = service_of(messenger, message);
+    struct connection *cached = *target_entry(messenger, message->slot, service);
+    const bool is_hit = cached != NULL && message->target == HENGE_TO_MEMBER &&
+                        message->slot == cached->slot && service == cached->service &&
+                        (message->generation == 0 || message->generation == cached->generation) &&
+                        messenger_has_current_view(messenger);
+    return is_hit ? cached : NULL;
 }
 
 SLOW_PATH static enum henge_status connection_look_up(struct henge_messenger *messenger,
@@ -132,11 +134,9 @@ static enum henge_status connection_for(struct henge_messenger *messenger,
     if (messenger->forks != registry_forks()) {
         return HENGE_STOPPED;
     }
-    if (!is_for_last_target(messenger, message)) {
-        return connection_look_up(messenger, message, connection_out);
-    }
-    *connection_out = messenger->last_target;
-    return HENGE_OK;
+    *connection_out = cached_connection(messenger, message);
+    return *connection_out != NULL ? HENGE_OK
+                                   : connection_look_up(messenger, message, connection_out);
 }
 
 static bool has_valid_sizes(const struct henge_messenger *messenger,
@@ -244,16 +244,17 @@ HOT_PATH SLOW_PATH enum henge_status henge_send_with_header(struct henge_messeng
 }
 
 /* The fast path appends to the previous message's record. It skips the rest of is_valid, because
- * the last target is a valid one, and outbox_append declines a NULL payload. */
+ * a cached target is a valid one, and outbox_append declines a NULL payload. */
 HOT_PATH enum henge_status henge_send(struct henge_messenger *messenger,
                                       const struct henge_message *message) {
-    if (messenger->forks == registry_forks() && has_valid_sizes(messenger, message) &&
-        is_for_last_target(messenger, message) &&
-        !connection_is_full(messenger, messenger->last_target, QUEUE_MAIN)) {
+    struct connection *connection =
+        messenger->forks == registry_forks() && has_valid_sizes(messenger, message)
+            ? cached_connection(messenger, message)
+            : NULL;
+    if (connection != NULL && !connection_is_full(messenger, connection, QUEUE_MAIN)) {
         const struct messenger_header wire_header = {.kind = MESSAGE_PLAIN,
                                                      .payload_bytes = message->payload_bytes};
-        if (outbox_append(messenger->last_target, &wire_header,
-                          (struct payload){.rest = message->payload})) {
+        if (outbox_append(connection, &wire_header, (struct payload){.rest = message->payload})) {
             return HENGE_OK;
         }
     }
@@ -274,11 +275,13 @@ static uint64_t deadline_after(const struct henge_messenger *messenger, uint64_t
 }
 
 /* Sends the first requests early to a member that has none outstanding. It then processes them
- * while this thread prepares the next ones; otherwise the two would alternate. */
+ * while this thread prepares the next ones; otherwise the two would alternate. A thread with
+ * messages for other connections too has other work to overlap with, so it saves the write. */
 static void flush_early(struct henge_messenger *messenger, struct connection *connection) {
     const struct request *oldest = LIST_ITEM(connection->requests.next, struct request, link);
     struct block *last = connection->queues[QUEUE_MAIN].last;
-    if (last != NULL && ++last->requests >= EARLY_FLUSH_REQUESTS &&
+    const bool is_alone = messenger->sending.next == messenger->sending.previous;
+    if (last != NULL && is_alone && ++last->requests >= EARLY_FLUSH_REQUESTS &&
         last->text_bytes >= messenger->settings.early_flush_bytes &&
         !request_may_be_delivered(oldest)) {
         outbox_write(messenger, connection);

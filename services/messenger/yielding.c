@@ -1,5 +1,4 @@
-/* services/messenger/yielding.c - keeps a busy messenger from delaying probes on its CPU. See
- * core/threads/priority.h. */
+/* services/messenger/yielding.c - see yielding.h. */
 #include "core/threads/priority.h"
 #include "services/messenger/messenger_internal.h"
 #include <sched.h>
@@ -9,9 +8,10 @@ enum {
     YIELD_AFTER_BYTES = 2 * RECORD_FULL_BYTES
 };
 
-SLOW_PATH static void yield_if_needed(struct henge_messenger *messenger, uint64_t now_ns) {
-    messenger->busy_bytes = 0;
-    if (time_slice_check(&messenger->slice_checked_ns, now_ns) &&
+SLOW_PATH void yield_if_needed(struct henge_messenger *messenger, uint64_t now_ns) {
+    messenger->yielding.busy_bytes = 0;
+    if (!messenger_io_is_idle(messenger->node) &&
+        time_slice_check(&messenger->yielding.checked_ns, now_ns) &&
         messenger_io_should_yield(messenger->node)) {
         (void)sched_yield();
     }
@@ -19,19 +19,19 @@ SLOW_PATH static void yield_if_needed(struct henge_messenger *messenger, uint64_
 
 void yield_and_wait(struct henge_messenger *messenger, uint64_t now_ns, uint64_t timeout_ns) {
     yield_if_needed(messenger, now_ns);
-    const uint64_t begin_ns = clock_monotonic_ns();
+    const uint64_t begin_ns = timeout_ns > 0 ? clock_monotonic_ns() : now_ns;
     (void)transport_poll(messenger->transport, now_ns, timeout_ns);
     const uint64_t woken_ns = transport_now(messenger->transport);
     /* Blocking has already given other threads the CPU, so the next check can skip its system
      * call. */
-    if (woken_ns != now_ns && woken_ns > begin_ns + HAS_BLOCKED_NS) {
-        messenger->slice_checked_ns = woken_ns;
+    if (woken_ns > begin_ns + HAS_BLOCKED_NS) {
+        messenger->yielding.checked_ns = woken_ns;
     }
 }
 
 void yield_after_record(struct henge_messenger *messenger, uint32_t bytes) {
-    messenger->busy_bytes += bytes;
-    if (messenger->busy_bytes >= YIELD_AFTER_BYTES && !messenger->shares_transport) {
+    messenger->yielding.busy_bytes += bytes;
+    if (messenger->yielding.busy_bytes >= YIELD_AFTER_BYTES && !messenger->shares_transport) {
         yield_if_needed(messenger, clock_monotonic_ns());
     }
 }

@@ -1,5 +1,6 @@
 /* tests/compat/messenger_peer.c - one side of tests/compat/messengers.sh. It is compiled against
- * the released headers and runs with the libhenge.so of either version.
+ * the released headers and runs with the libhenge.so of either version. With CURRENT_HEADERS, the
+ * client also uses what the release lacks.
  *
  *     messenger_peer           serves, and prints its address
  *     messenger_peer ADDRESS   joins that server and checks it; exit code 0: all is well */
@@ -157,6 +158,31 @@ static void check_refusal(void) {
     henge_messenger_destroy(other);
 }
 
+#ifdef CURRENT_HEADERS
+static void check_new_targets(void) {
+    const struct henge_messenger_options options = {
+        .size_bytes = sizeof(options), .service = 7, .is_client = true};
+    struct henge_message message = message_of(ECHO, 1);
+    struct henge_messenger *other;
+    const struct henge_view *view;
+    check(henge_messenger_create(node, &options, &other) == HENGE_OK, "messenger creation");
+    message.has_service = true;
+    check(ask(other, message).status == HENGE_OK, "a request names the server's service");
+
+    henge_reader_begin(reader, &view);
+    while (henge_ring_owner_hash(henge_view_ring(view, HENGE_RING_CURRENT), message.hash) !=
+           message.slot) {
+        message.hash += UINT64_MAX / 1000;
+    }
+    henge_reader_end(reader);
+    message.target = HENGE_TO_LIVE_OWNER;
+    message.owners = 2;
+    const struct henge_message_event event = ask(other, message);
+    check(event.status == HENGE_OK && event.slot == message.slot, "the live owner answers");
+    henge_messenger_destroy(other);
+}
+#endif
+
 /* Pings keep a connection open while a request is unanswered. */
 static void check_idle_connection(void) {
     const struct henge_message hold = message_of(HOLD, 1);
@@ -204,6 +230,9 @@ int main(int argc, char **argv) {
         check_requests();
         check_messages();
         check_refusal();
+#ifdef CURRENT_HEADERS
+        check_new_targets();
+#endif
         check_idle_connection();
         check_redirect();
         henge_messenger_destroy(messenger);

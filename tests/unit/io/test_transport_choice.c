@@ -132,6 +132,30 @@ CASE(creation_without_memory_fails_and_leaks_nothing) {
     cr_assert(open_descriptors() == descriptors);
 }
 
+/* Busy messengers rely on this to let the I/O thread run. */
+SOCKET_CASE(a_transport_is_not_quiet_while_a_datagram_waits) {
+    struct transport_settings settings = world_settings(kind);
+    struct world *world = world_create(&settings);
+    struct henge_address bound;
+    const uint32_t endpoint = world_endpoint(world, "127.0.0.1:0", &bound);
+    const struct sockaddr_in name = {.sin_family = AF_INET,
+                                     .sin_port = htons(bound.port),
+                                     .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    const int sender = socket(AF_INET, SOCK_DGRAM, 0);
+    world_settle(world);
+    const bool can_tell = transport_is_quiet(world->transport);
+    cr_assert(sendto(sender, "ping", 4, 0, (const struct sockaddr *)&name, sizeof(name)) == 4);
+    for (int ms = 0; transport_is_quiet(world->transport); ms++) {
+        cr_assert(ms < 10000);
+        usleep(1000);
+    }
+    WORLD_UNTIL(world, world_arrivals_of(world, endpoint) == 1);
+    world_settle(world);
+    cr_assert(transport_is_quiet(world->transport) == can_tell);
+    (void)close(sender);
+    world_destroy(world);
+}
+
 /* No descriptor for accept: the endpoint tries again by and by instead of spinning, and works when
  * there are descriptors again. */
 SOCKET_CASE(accepting_resumes_when_descriptors_are_free_again) {

@@ -2,6 +2,7 @@
  * The data oracle covers the failover. */
 #include "core/health/condition_faults.h"
 #include "core/runtime/runtime_internal.h"
+#include "services/messenger/links.h"
 #include "services/messenger/messenger_internal.h"
 #include "tests/unit/condition_lookup.h"
 #include "tests/support/nodes.h"

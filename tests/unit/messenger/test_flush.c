@@ -67,6 +67,21 @@ Test(messenger_flush, the_loop_connects_and_carries_messages_of_any_size) {
     }
 }
 
+Test(messenger_flush, requests_for_several_members_wait_for_it) {
+    const struct henge_message to_self = {.size_bytes = sizeof(to_self),
+                                          .target = HENGE_TO_MEMBER,
+                                          .slot = world_slot(&world, CLIENT, CLIENT)};
+    struct henge_message_event event;
+    request(1, PATIENT_MS);
+    cr_assert_eq(run_loops(clock_monotonic_ns()).status, HENGE_OK);
+    cr_assert_eq(henge_send(world.messengers[CLIENT], &to_self), HENGE_OK);
+    for (int i = 0; i < 40; i++) {
+        request(1, PATIENT_MS);
+    }
+    cr_assert_eq(henge_messenger_wait(world.messengers[SERVER], 20), HENGE_OK);
+    cr_expect_eq(henge_messenger_next(world.messengers[SERVER], &event), HENGE_EMPTY);
+}
+
 Test(messenger_flush, it_reads_nothing_and_reports_the_deadline) {
     struct henge_messenger *server = world.messengers[SERVER];
     struct pollfd descriptor = {henge_messenger_fd(server), POLLIN, 0};
