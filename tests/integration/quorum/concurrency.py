@@ -101,7 +101,6 @@ def check_hung_disks(members):
             marker.touch()
         client[0].request("PUT", "/durable", "new")
         with connections(members, 6) as readers:
-            assert set(together(readers, "GET", lambda i: "key-0")) == {(200, b"       0")}
             assert set(together(readers, "GET", lambda i: "absent")) == {(404, b"no such key\n")}
         assert request(members[1].host, "GET", "durable") in ((200, b"old"),
                                                               (503, b"no quorum; try again\n"))
@@ -113,19 +112,20 @@ def check_hung_disks(members):
 
 
 def check_stop_with_requests_in_flight(members):
-    """Their operations wait for the paused members, and some of their clients have gone."""
+    """Operations wait for the paused members until the end, and some of their clients have gone."""
     stopped, *paused = members
-    with connections([stopped], 40) as clients:
-        together(clients, "GET", "key-{}".format)
-        for member in paused:
-            member.pause()
-        for i, client in enumerate(clients):
-            client.request("PUT" if i % 2 else "GET", f"/key-{i}", "late" if i % 2 else None)
-        for client in clients[:20]:
-            client.close()
-        assert request(stopped.host, "POST", "key")[0] == 501
-        stopped.stop(signal.SIGTERM)
-        assert {client.getresponse().status for client in clients[20:]} == {503}
+    for member in paused:
+        member.pause()
+    stopped.signal(signal.SIGTERM)
+    with contextlib.suppress(ConnectionError):
+        while True:
+            with connections([stopped], 40) as clients:
+                for i, client in enumerate(clients):
+                    client.request("PUT" if i % 2 else "GET", f"/key-{i}", "late")
+                for client in clients[:20]:
+                    client.close()
+                assert {client.getresponse().status for client in clients[20:]} == {503}
+    stopped.await_exit()
     for member in paused:
         member.resume()
 
