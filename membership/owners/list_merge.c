@@ -51,14 +51,15 @@ static struct missing_member entry_of(const struct node_state *state,
 }
 
 /* A replaced owner stops counting when it leaves the ring. With the storage policy, this node may
- * only have lacked its record. */
+ * only have lacked its record, or may hold the removal of an earlier generation. */
 static bool regains_weight(const struct node_state *state, const struct missing_member *own,
                            const struct missing_member *peer) {
     if (!own->is_replaced || MUTANT(REPLACED_OWNER_REGAINS_WEIGHT)) {
         return true;
     }
+    const struct liveness held = merge_held_update(state, own->id.name_hash, false).liveness;
     return peer->is_replaced && node_state_keeps_dead_owners(state) &&
-           !merge_held_update(state, own->id.name_hash, false).liveness.is_removed;
+           (!held.is_removed || held.generation < own->id.generation);
 }
 
 static void merge_known(const struct list_merge *merge, struct missing_member *entry,
@@ -77,6 +78,7 @@ static void merge_known(const struct list_merge *merge, struct missing_member *e
         merged.is_replaced = peer->is_replaced;
     }
     merged.is_confirmed |= peer->is_confirmed;
+    merged.lacks_substitute &= merged.is_replaced;
     if (peer->has_weight && !entry->has_weight && regains_weight(merge->state, &merged, peer)) {
         merged.has_weight = true;
         merged.since_ns = peer->since_ns;
