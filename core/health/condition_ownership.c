@@ -1,6 +1,7 @@
 /* core/health/condition_ownership.c - see condition_ownership.h. */
 #include "core/health/condition_ownership.h"
 #include "core/health/condition_text.h"
+#include "core/health/down_members.h"
 #include "core/runtime/runtime_internal.h"
 #include "membership/state/table.h"
 
@@ -54,6 +55,20 @@ void last_vote_describe(const struct henge_node *node, struct henge_condition_st
                         "%.290s; only %u of %u servers are up, so one more failure would cost "
                         "the majority",
                         plain.cause, up, total);
+    }
+}
+
+void shrinkage_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    uint32_t lost = 0;
+    const struct missing_member *down;
+    for (uint32_t index = 0; (down = down_members_next(node, &index)) != NULL;) {
+        lost += down->lacks_substitute;
+    }
+    if (lost > 0) {
+        const struct henge_condition_state plain = *out;
+        CONDITION_CAUSE(out, "%.290s; %u %s no substitute, so add servers or check the free space",
+                        plain.cause, lost,
+                        lost == 1 ? "removed server has" : "removed servers have");
     }
 }
 

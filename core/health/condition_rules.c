@@ -396,6 +396,7 @@ static void members_down_describe(const struct henge_node *node,
     } else {
         CONDITION_CAUSE(out, "%u members are dead: %s", names.count, name_list_finish(&names));
     }
+    shrinkage_describe(node, out);
     last_vote_describe(node, out);
     if (advise_on_dead_members(node, out)) {
         return;

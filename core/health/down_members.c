@@ -39,7 +39,7 @@ bool down_member_counts(const struct henge_node *node, const struct missing_memb
 }
 
 bool down_member_is_expired(const struct henge_node *node, const struct missing_member *member) {
-    return member->since_ms < node->down.expired_ms &&
+    return member->since_ms < node->down.expired_ms && !member->lacks_substitute &&
            (!down_member_counts(node, member) || MUTANT(DEAD_OWNER_EXPIRES));
 }
 

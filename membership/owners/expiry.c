@@ -48,7 +48,8 @@ static uint64_t expire(struct owner_list *list, struct node_state *state,
         const uint64_t limit_ns = node_state_forget_dead_ns(state);
         return limit_ns != 0 ? time_left_ns(state, entry->since_ns, limit_ns) : TIME_NEVER;
     }
-    if (settings->dead_warning_ns == 0 || MUTANT(UNCOUNTED_ENTRIES_KEPT)) {
+    if (settings->dead_warning_ns == 0 || entry->lacks_substitute ||
+        MUTANT(UNCOUNTED_ENTRIES_KEPT)) {
         return TIME_NEVER;
     }
     const uint64_t shown_ns =

@@ -92,11 +92,35 @@ static uint32_t count_vacancies(const struct owner_list *list, const struct role
     return count;
 }
 
-static void note_arrival(struct role_succession *role, const struct node_state *state,
-                         uint32_t slot) {
-    if (count_vacancies(state->owners, role, role->substitutes + 1) > role->substitutes &&
+static bool lacks_substitute_in(const struct missing_member *entry,
+                                const struct role_succession *role) {
+    return entry->lacks_substitute && entry->role_hash == role->role_hash;
+}
+
+/* Returns the matching entry with the lowest name hash, so that all nodes choose the same one. */
+static struct missing_member *
+first_entry(const struct missing *missing, const struct role_succession *role,
+            bool (*matches)(const struct missing_member *, const struct role_succession *)) {
+    struct missing_member *first = NULL, *entry;
+    for (uint32_t index = 0; (entry = missing_next(missing, &index)) != NULL;) {
+        if (matches(entry, role) && (first == NULL || entry->id.name_hash < first->id.name_hash)) {
+            first = entry;
+        }
+    }
+    return first;
+}
+
+static void note_arrival(struct role_succession *role, struct owner_list *list,
+                         struct node_state *state, uint32_t slot) {
+    struct missing_member *released;
+    if (count_vacancies(list, role, role->substitutes + 1) > role->substitutes &&
         !MUTANT(LATE_SUCCESSOR_IGNORED)) {
         role->substitutes++;
+    } else if (list->backs_transfers &&
+               (released = first_entry(&list->missing, role, lacks_substitute_in)) != NULL) {
+        struct missing_member replaced = *released;
+        replaced.lacks_substitute = false;
+        owner_list_update(list, state, released, &replaced, "it has a substitute");
     } else if (!MUTANT(EARLY_SUCCESSOR_IGNORED)) {
         role->spare_slot = slot;
         role->spare_generation = member_at(state, slot)->record->generation;
@@ -164,7 +188,7 @@ void replacements_follow(struct replacements *replacements, struct owner_list *l
     } else if (!was_owner && is_owner && change->status < HENGE_DEAD &&
                (is_newcomer || MUTANT(REPLACED_BY_RESTART))) {
         if ((role = find_or_add_role(replacements, state, role_hash_of(record))) != NULL) {
-            note_arrival(role, state, change->slot);
+            note_arrival(role, list, state, change->slot);
         }
     }
 }
@@ -182,18 +206,6 @@ static void replace(struct role_succession *role, struct owner_list *list, struc
     }
 }
 
-static struct missing_member *first_vacancy(const struct missing *missing,
-                                            const struct role_succession *role) {
-    struct missing_member *first = NULL, *entry;
-    for (uint32_t index = 0; (entry = missing_next(missing, &index)) != NULL;) {
-        if (is_vacancy_in(entry, role) &&
-            (first == NULL || entry->id.name_hash < first->id.name_hash)) {
-            first = entry;
-        }
-    }
-    return first;
-}
-
 /* Nodes unite their replacements, so all must choose the same member, or one substitute would
  * replace two. They see the deaths of one fault in different orders, and so wait for all of
  * them. */
@@ -204,7 +216,8 @@ void replacements_confirm(struct replacements *replacements, struct owner_list *
     for (uint32_t i = 0; i < replacements->count && is_decided; i++) {
         struct role_succession *role = &replacements->roles[i];
         struct missing_member *entry;
-        while (role->substitutes > 0 && (entry = first_vacancy(&list->missing, role)) != NULL &&
+        while (role->substitutes > 0 &&
+               (entry = first_entry(&list->missing, role, is_vacancy_in)) != NULL &&
                entry->noted_ns <= before_ns) {
             replace(role, list, state, entry, by_substitute);
         }
@@ -262,9 +275,16 @@ static bool is_any_voter_live(const struct node_state *state) {
     return state->table.slots[0].is_confirmed;
 }
 
+/* The policy also covers the time before the application has opened its store. */
+static bool may_hold_data(const struct node_state *state) {
+    return (state->owners->backs_transfers || node_state_delays_removals(state)) &&
+           !MUTANT(REPLACED_IN_MINORITY);
+}
+
 bool replacements_are_complete(const struct node_state *state) {
     const struct owner_list *list = state->owners;
-    if (!owner_list_includes(state->owners, GROUP_OWNERS, 0) || is_any_voter_live(state)) {
+    if (may_hold_data(state) || !owner_list_includes(list, GROUP_OWNERS, 0) ||
+        is_any_voter_live(state)) {
         return false;
     }
     /* The survivors are the voters that this node has met. */

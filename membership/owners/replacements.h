@@ -46,7 +46,10 @@ void replacements_adopt(struct replacements *replacements, struct owner_list *li
 void replacements_expire(struct owner_list *list, struct node_state *state);
 
 /* Returns true if this node has joined a cluster that had lost its majority, and newcomers have
- * since taken the place of all survivors. No voter is left then that could confirm them. */
+ * since taken the place of all survivors. No voter is left then that could confirm them.
+ *
+ * The other voters may still be running behind a partition, so this can create a second majority.
+ * It is therefore never true on a node that may hold data. */
 bool replacements_are_complete(const struct node_state *state);
 /* Replaces all missing voters. */
 void replacements_start_over(struct replacements *replacements, struct owner_list *list,

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "membership/owners/owners_internal.h"
+#include "membership/state/record_marks.h"
 
 static bool is_list_steady(const struct owners *owners) {
     const struct owner_list *list = &owners->list;
@@ -12,7 +13,16 @@ static bool is_list_steady(const struct owners *owners) {
            replacements_pending(&owners->replacements) == 0;
 }
 
-/* Returns the missing owner with the lowest name hash, provided that all have been removed. */
+/* A newcomer that runs 0.7.0 starts over even if it holds data (replacements_are_complete). */
+static bool is_safe_as_newcomer(const struct node_state *state, uint64_t name_hash) {
+    const struct record *record = member_at(state, table_find(&state->table, name_hash))->record;
+    struct henge_version version;
+    return boot_id_version(record_boot_id(record), &version) &&
+           (version.major > 0 || version.minor > 7);
+}
+
+/* Returns the missing owner with the lowest name hash, provided that all have been removed, and
+ * that it may lose its vote. */
 static uint64_t first_removed(const struct node_state *state) {
     uint64_t first = 0;
     const struct missing_member *entry;
@@ -27,7 +37,19 @@ static uint64_t first_removed(const struct node_state *state) {
         }
         first = first == 0 || name_hash < first ? name_hash : first;
     }
-    return first;
+    return first != 0 && is_safe_as_newcomer(state, first) ? first : 0;
+}
+
+/* No substitute was pending during the attempt. So if its member counts as replaced now, this node
+ * or a peer has released the vote. */
+static void end_attempt(struct owners *owners) {
+    struct missing_member *entry = missing_find(&owners->list.missing, owners->release.member);
+    if (entry != NULL && entry->is_replaced) {
+        struct missing_member released = *entry;
+        released.lacks_substitute = true;
+        owner_list_update(&owners->list, owners->state, entry, &released, "it has no substitute");
+    }
+    owners->release = (struct vote_release){0};
 }
 
 /* Starts another attempt whenever the list has changed. */
@@ -40,6 +62,7 @@ static void follow_list(struct owners *owners) {
     const uint64_t digest =
         member != 0 ? hash64_pair(list->live_digest, list->missing_digest) | 1 : 0;
     if (digest != owners->release.list) {
+        end_attempt(owners);
         /* The wait lets every node save the list. Nodes take turns, so that few have to ask. */
         const uint64_t turn = state->name_hash % (state->table.live_count + 1);
         owners->release =
@@ -86,7 +109,7 @@ static void release_vote(struct owners *owners) {
     released.is_replaced = true;
     owner_list_update(&owners->list, owners->state, entry, &released,
                       "it holds no data, and all servers have the same list");
-    owners->release = (struct vote_release){0};
+    end_attempt(owners);
 }
 
 void vote_release_step(struct owners *owners) {

@@ -6,7 +6,8 @@
  * owner has answered that it has this very list. No other change of the list may be pending.
  *
  * The member is then marked as replaced (replacements.h), which spreads like any replacement. It is
- * not evicted, and is a newcomer if it returns. docs/internals/membership.md has the argument in
+ * not evicted, and is a newcomer if it returns. Each live owner also notes that it has no
+ * substitute, so that the warning about it lasts. docs/internals/membership.md has the argument in
  * full. Gossip thread only. */
 #ifndef MEMBERSHIP_OWNERS_VOTE_RELEASE_H
 #define MEMBERSHIP_OWNERS_VOTE_RELEASE_H

@@ -35,6 +35,7 @@ struct missing_member {
     bool is_uncorroborated;       /* from a saved list, and no peer has listed it */
     bool has_weight;              /* until it has been replaced and its removal delay is over */
     bool is_replaced;             /* replacements.h */
+    bool lacks_substitute;        /* vote_release.h; neither sent nor saved */
     bool owns_keys, is_confirmed; /* as in struct slot */
 };
 

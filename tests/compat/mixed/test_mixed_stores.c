@@ -34,8 +34,9 @@ static void form_and_upgrade(unsigned set, unsigned upgraded, uint64_t seed) {
     expect_one_ring(set, set);
 }
 
-static void run_with(unsigned upgraded, uint64_t seed) {
-    const unsigned remaining = HOSTS(0, 3), dropped = HOST(RETIRED) | HOST(JOINER);
+static const unsigned remaining = HOSTS(0, 3), dropped = HOST(RETIRED) | HOST(JOINER);
+
+static void lose_joiner_and_owner(unsigned upgraded, uint64_t seed) {
     form_and_upgrade(HOSTS(0, RETIRED), upgraded, seed);
     fleet_stall_fetches(HOST(JOINER));
     fleet_start(HOST(JOINER), 0);
@@ -47,6 +48,10 @@ static void run_with(unsigned upgraded, uint64_t seed) {
     fleet_crash(HOST(RETIRED));
     fleet_run(6 * MINUTE);
     expect_one_ring(remaining, remaining);
+}
+
+static void run_with(unsigned upgraded, uint64_t seed) {
+    lose_joiner_and_owner(upgraded | dropped, seed);
     fleet_expect_missing(remaining, 0);
 
     /* Three of the original six are a majority now, and the two that return bring no votes. */
@@ -68,6 +73,19 @@ static void run_with(unsigned upgraded, uint64_t seed) {
 
 Test(mixed_stores, a_dead_joiner_a_retirement_and_a_partition) {
     run_with(HOST(0), 1);
-    run_with(HOST(1) | HOST(3) | HOST(JOINER), 2);
+    run_with(HOST(1) | HOST(3), 2);
     run_with(HOSTS(0, 2), 3);
+}
+
+/* If both lost their votes, one could take itself for the successor of the other. */
+Test(mixed_stores, former_servers_of_the_older_release_form_no_second_majority) {
+    lose_joiner_and_owner(HOSTS(0, 1), 4);
+    fleet_expect_missing(remaining, dropped);
+    fleet_move(dropped, 1);
+    fleet_start(HOST(RETIRED), JOINER);
+    fleet_start(HOST(JOINER), RETIRED);
+    fleet_run(2 * MINUTE);
+    fleet_crash(HOST(RETIRED));
+    fleet_run(3 * MINUTE);
+    cr_assert_eq(fleet_with_majority(), remaining);
 }

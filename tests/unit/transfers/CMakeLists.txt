@@ -28,6 +28,7 @@ if(HENGE_SANITIZE STREQUAL "")
         ${PROJECT_SOURCE_DIR}/core/roles/store_watch.c
         ${PROJECT_SOURCE_DIR}/membership/protocol/lifecycle/place.c)
     target_sources(quorum_mutants PRIVATE ${PROJECT_SOURCE_DIR}/membership/owners/dead_joiners.c
+        ${PROJECT_SOURCE_DIR}/membership/owners/replacements.c
         ${PROJECT_SOURCE_DIR}/membership/owners/stray.c
         ${PROJECT_SOURCE_DIR}/membership/owners/vote_release.c)
     target_compile_definitions(quorum_mutants PRIVATE HENGE_MUTANTS=1)
@@ -55,4 +56,5 @@ if(HENGE_SANITIZE STREQUAL "")
     henge_mutant_test(quorum JOINER_REMOVED_IN_OUTAGE votes/a_joiner_stays)
     henge_mutant_test(quorum RETIRED_MEMBER_VOTES votes/a_retired_member)
     henge_mutant_test(quorum VOTE_RELEASED_UNASKED votes/no_vote_goes)
+    henge_mutant_test(quorum REPLACED_IN_MINORITY votes/former_servers)
 endif()

@@ -111,6 +111,115 @@ Test(votes, a_removed_holder_keeps_its_vote) {
     cr_expect_not(henge_node_has_majority(hosts[0].node));
 }
 
+static void lose_for_good(int host) {
+    stores_stop(host);
+    run(REMOVAL + 2 * RELEASE);
+}
+
+static int route_within_side(int from, int to) {
+    return (from < 3) == (to < 3) ? to : -1;
+}
+
+static bool stays_within_side(struct host_datagram *datagram) {
+    return route_within_side(datagram->from, datagram->to) >= 0;
+}
+
+/* Separates h0 to h2 from the others. */
+static void set_partitioned(bool is_partitioned) {
+    hosts_tap = is_partitioned ? stays_within_side : NULL;
+    hosts_stream_route = is_partitioned ? route_within_side : NULL;
+}
+
+/* On the list of h3, h4 is a newcomer, and must not take itself for the successor of h3. */
+Test(votes, former_servers_that_meet_each_other_form_no_second_majority) {
+    form(MEMBERS);
+    lose_for_good(4);
+    lose_for_good(3);
+    set_partitioned(true);
+    start_with_disk(3, -1);
+    start_with_disk(4, 3);
+    run(60 * SECOND);
+    stores_stop(3);
+    run(180 * SECOND);
+    cr_expect(henge_node_has_majority(hosts[0].node));
+    cr_expect_not(henge_node_has_majority(hosts[4].node));
+    set_partitioned(false);
+    run(2 * REMOVAL);
+    for (int i = 0; i < MEMBERS; i++) {
+        cr_expect(i == 3 || state_of(i) == HENGE_TRANSFERS_COMPLETE, "h%d", i);
+        cr_expect(i == 3 || (is_in_next_ring(i, 4) && !is_in_next_ring(i, 3)), "h%d", i);
+    }
+}
+
+/* h4 boots next to h3, which is a partitioned voter, and outlives it. */
+static void outlive_partitioned_voter(void (*start)(int host, int seed)) {
+    set_partitioned(true);
+    run(60 * SECOND);
+    start(4, 3);
+    run(60 * SECOND);
+    stores_stop(3);
+    run(180 * SECOND);
+    cr_expect(henge_node_has_majority(hosts[0].node));
+    cr_expect_not(henge_node_has_majority(hosts[4].node));
+}
+
+Test(votes, a_former_server_does_not_succeed_a_partitioned_voter) {
+    form(MEMBERS);
+    lose_for_good(4);
+    outlive_partitioned_voter(start_with_disk);
+}
+
+Test(votes, nor_does_a_new_server_until_the_voters_are_evicted) {
+    form(4);
+    outlive_partitioned_voter(start_empty);
+    for (int i = 0; i < 4; i++) {
+        if (i != 3) {
+            stores_stop(i);
+        }
+        cr_assert_eq(henge_node_evict(hosts[4].node, hosts[i].config.name), HENGE_OK, "h%d", i);
+    }
+    run(20 * SECOND);
+    cr_expect(henge_node_has_majority(hosts[4].node));
+}
+
+static void form_with_short_warnings(void) {
+    for (int i = 0; i < HOSTS_MAX; i++) {
+        hosts[i].config.health_dead_warning_s = 30;
+    }
+    form(MEMBERS);
+}
+
+static void expect_warning(const char *cause) {
+    for (int i = 0; i < 3; i++) {
+        cr_expect(cause != NULL ? has_cause(i, "members_down", cause)
+                                : condition_of(hosts[i].node, "members_down") == NULL,
+                  "h%d: %s", i, cause != NULL ? cause : "no warning");
+    }
+}
+
+Test(votes, a_store_that_has_shrunk_warns_until_a_join_or_an_eviction) {
+    form_with_short_warnings();
+    lose_for_good(4);
+    lose_for_good(3);
+    expect_warning("2 removed servers have no substitute");
+    start_empty(5, 0);
+    run(REMOVAL);
+    expect_warning("1 removed server has no substitute");
+    const int remaining = has_cause(0, "members_down", "h3") ? 3 : 4;
+    cr_assert_eq(henge_node_evict(hosts[0].node, hosts[remaining].config.name), HENGE_OK);
+    run(10 * SECOND);
+    expect_warning(NULL);
+}
+
+Test(votes, the_warning_about_a_replaced_server_ends) {
+    form_with_short_warnings();
+    stores_stop(4);
+    run(10 * SECOND);
+    start_empty(5, 0);
+    run(REMOVAL + 2 * RELEASE);
+    expect_warning(NULL);
+}
+
 static bool hides_lists_from_h0(struct host_datagram *datagram) {
     return datagram->to != 0 || datagram->data[SEAL_HEADER_BYTES] != MESSAGE_OWNERS;
 }
