@@ -279,6 +279,7 @@ static json_t *transfers_summary(const json_t *info) {
             json_put(summary, key + sizeof(prefix) - 1, json_incref(value));
         }
     }
+    json_put(summary, "members_joining", json_integer(json_number(info, "members_joining", 0)));
     return summary;
 }
 

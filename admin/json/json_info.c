@@ -57,6 +57,16 @@ static json_t *own_record(const struct henge_view *view, const struct henge_node
     return object;
 }
 
+static uint32_t count_joining(const struct henge_view *view) {
+    uint32_t count = 0;
+    struct henge_member member;
+    for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
+        count += member.status < HENGE_DEAD && member.weight > 0 &&
+                 member.ring_state == HENGE_RING_JOINING;
+    }
+    return count;
+}
+
 json_t *json_info(const struct henge_node *node, const struct henge_view *view,
                   const struct henge_config *config, const struct henge_stats *stats) {
     json_t *document = own_record(view, node);
@@ -74,6 +84,7 @@ json_t *json_info(const struct henge_node *node, const struct henge_view *view,
     json_put_u64(document, "ring_version", henge_ring_version(ring));
     json_put_hex(document, "ring_fingerprint", henge_ring_fingerprint(ring));
     json_put(document, "agreement", json_real((double)stats->agreement_permille / 1000.0));
+    json_put_u64(document, "members_joining", count_joining(view));
     json_put_bool(document, "has_majority", henge_node_has_majority(node));
     json_put_u64(document, "absences", henge_node_absences(node));
     put_runtime(document, node, config);

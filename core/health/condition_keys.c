@@ -83,8 +83,9 @@ static enum copy copy_of(const struct henge_view *view, int ring, uint32_t slot)
     return copy;
 }
 
-static uint32_t copies_needed(const struct store_kind *kind, uint32_t owners) {
-    return kind->has_quorums ? owners / 2 + 1 : 1;
+/* A quorum does not shrink with the ring. */
+static uint32_t copies_needed(const struct store_kind *kind) {
+    return kind->has_quorums ? kind->replicas / 2 + 1 : 1;
 }
 
 static bool is_available(const struct store_kind *kind, const struct henge_route *route,
@@ -96,8 +97,7 @@ static bool is_available(const struct store_kind *kind, const struct henge_route
         partial += copy == COPY_PARTIAL;
         running += copy > COPY_STALLED;
     }
-    return complete + (running == route->owners_count ? partial : 0) >=
-           copies_needed(kind, route->owners_count);
+    return complete + (running == route->owners_count ? partial : 0) >= copies_needed(kind);
 }
 
 /* Fills `copies` for the slots of the ring, and returns those that are impaired. A next owner
@@ -128,7 +128,7 @@ static struct outage outage_in(const struct henge_view *view, const struct store
     const struct henge_ring *ring = view_ring_at(view, kind->ring, which);
     const uint32_t owners = min_of((uint32_t)henge_ring_members_count(ring), kind->replicas);
     struct outage outage = {.owners = judge_owners(view, kind, which, copies)};
-    if (owners == 0 || outage.owners.count <= owners - copies_needed(kind, owners)) {
+    if (owners == 0 || outage.owners.count + copies_needed(kind) <= owners) {
         return outage;
     }
     outage.ranges_visited = henge_ring_points_count(ring);
@@ -210,6 +210,12 @@ bool keys_unavailable_holds(const struct henge_node *node, uint64_t now_ns) {
 }
 
 void keys_unavailable_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    if (inputs_of(node)->impaired[0] == '\0') {
+        CONDITION_CAUSE(out, "all keys are unavailable, because the ring has too few owners for a "
+                             "quorum");
+        CONDITION_REMEDY(out, "add members, or wait for those that are joining");
+        return;
+    }
     CONDITION_CAUSE(out,
                     "up to %.3g%% of the keys are unavailable, because too many of their owners "
                     "are down, have stalled or lack their data: %s",

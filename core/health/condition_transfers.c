@@ -12,6 +12,7 @@
 /* The rings on which some member has a store. */
 struct used_rings {
     const struct henge_ring *all[VIEW_RINGS_MAX]; /* NULL: unused */
+    bool is_initialized;                          /* one of those stores has been created */
 };
 
 /* Adds up the owners that lack ranges. */
@@ -46,6 +47,7 @@ static struct used_rings find_used_rings(const struct henge_view *view) {
         record_markers(member->record, &markers);
         for (uint32_t k = 0; member->status < HENGE_DEAD && k < markers.count; k++) {
             const int index = view_ring_index(view, markers.all[k].role_id);
+            used.is_initialized |= markers.all[k].origin != ORIGIN_NONE;
             if (index >= 0) {
                 used.all[index] = view_ring_at(view, index, HENGE_RING_CURRENT);
             }
@@ -64,15 +66,17 @@ static bool is_owner(const struct used_rings *used, uint32_t shown_slot) {
 }
 
 static void add_member(struct tally *tally, const struct record *record,
-                       const struct markers *markers, bool owns_ranges) {
+                       const struct markers *markers, bool owns_ranges, bool is_initialized) {
     const bool has_store =
         markers->count > 0 || record_metadata_get(record, STORE_ARRIVED_KEY) != NULL;
     /* An owner that has yet to open its store has nothing. */
     uint32_t percent = owns_ranges && !has_store ? 0 : 100;
+    /* Joining members own nothing, unless no member is ACTIVE, as in a new store. */
+    const bool is_exempt =
+        record->ring_state == HENGE_RING_JOINING && !(owns_ranges && is_initialized);
     tally->stores += has_store;
     for (uint32_t i = 0; i < markers->count; i++) {
-        /* A joining member owns nothing, and so has no blocker, unless no member is ACTIVE. */
-        if (record->ring_state == HENGE_RING_JOINING && markers->all[i].blocker == 0) {
+        if (is_exempt && markers->all[i].blocker == 0) {
             continue;
         }
         const uint32_t own = markers->all[i].percent;
@@ -104,7 +108,8 @@ static struct tally tally_of(const struct henge_node *node) {
         const struct view_member *member = view_member_at(view, i);
         if (member->status < HENGE_DEAD) {
             markers_of(node, member, member->shown_slot == view->self_slot, &markers);
-            add_member(&tally, member->record, &markers, is_owner(&used, member->shown_slot));
+            add_member(&tally, member->record, &markers, is_owner(&used, member->shown_slot),
+                       used.is_initialized);
         }
     }
     return tally;

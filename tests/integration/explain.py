@@ -80,6 +80,17 @@ class Explain(DaemonTest):
         self.expect("members", " METADATA ", " hengelo=2 ", without=["henge.example"])
         self.expect("members --json", '"henge.example"')
 
+    def test_waiting_for_a_member_that_is_joining(self):
+        self.start("n1")
+        self.start("n2", "--ring-await-data", "yes")
+        self.henge("n1", "wait", "--alive", "2")
+        waited = henge("-s", self.path("n1.sock"), "wait", "--ring-ready", "--timeout", "1")
+        self.assertEqual(waited.returncode, 1)
+        self.assertIn("1 member is still joining", waited.stderr)
+        self.henge("n2", "activate")
+        self.henge("n1", "wait", "--ring-ready")
+        self.assertEqual(len(self.json("n1", "ring")["members"]), 2)
+
     def test_waiting_for_a_drain_in_gossip_mode(self):
         def fails(name, reason):
             waited = henge("-s", self.path("n1.sock"), "wait", "--drained", name, "--timeout", "1")

@@ -109,6 +109,18 @@ Test(health, status_shows_the_replica_load) {
     json_decref(info);
 }
 
+Test(health, status_does_not_call_the_data_complete_while_members_are_joining) {
+    json_t *info = info_of(1000, NULL);
+    json_put(info, "transfers_members", json_integer(3));
+    json_put(info, "members_joining", json_integer(2));
+    json_t *document = health_document(info, NULL, NULL);
+    char *text = shown(show_status, document);
+    cr_expect_not_null(strstr(text, "transfers  2 members are still joining\n"), "%s", text);
+    free(text);
+    json_decref(document);
+    json_decref(info);
+}
+
 Test(health, a_check_claims_no_agreement_while_views_differ) {
     expect_check(document_of(info_of(0, NULL), 3, 3, 0, 0), HEALTH_OK, "all 3 members are alive |");
 }

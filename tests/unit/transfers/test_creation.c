@@ -70,6 +70,19 @@ Test(creation, empty_members_wait) {
     expect_complete(0, 2);
 }
 
+Test(creation, founders_that_are_still_joining_lack_their_data) {
+    start_group(0, 2);
+    run(30 * SECOND);
+    cr_expect_null(condition_of(hosts[0].node, "data_incomplete"));
+    stores[2][0].is_hung = true;
+    cr_assert_eq(initialize(0), HENGE_OK);
+    run(3 * SECOND);
+    cr_expect(has_cause(0, "data_incomplete", "h2"));
+    stores[2][0].is_hung = false;
+    run(30 * SECOND);
+    cr_expect_null(condition_of(hosts[0].node, "data_incomplete"));
+}
+
 Test(creation, it_fails_if_a_known_member_belongs_to_a_store) {
     form(3);
     cr_expect_eq(initialize(2), HENGE_REFUSED);

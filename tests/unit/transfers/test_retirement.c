@@ -113,6 +113,7 @@ Test(retirement, a_condition_says_that_evictions_have_left_no_quorum) {
     cr_assert_eq(henge_node_evict(hosts[0].node, "h2"), HENGE_OK);
     run(60 * SECOND);
     cr_expect(has_cause(0, "holders_missing", "a quorum needs 2 owners"));
+    cr_expect(has_cause(0, "keys_unavailable", "too few owners for a quorum"));
     start_empty(3, 0);
     run(60 * SECOND);
     cr_expect_null(condition_of(hosts[0].node, "holders_missing"));

@@ -86,6 +86,12 @@ static void transfers_print(const json_t *document, FILE *out) {
         fputs("not initialized\n", out);
         return;
     }
+    const int64_t joining = json_number(transfers, "members_joining", 0);
+    if (incomplete == 0 && joining > 0) {
+        fprintf(out, "%" PRId64 " %s still joining\n", joining,
+                joining == 1 ? "member is" : "members are");
+        return;
+    }
     if (incomplete == 0) {
         fputs("every live owner has its data\n", out);
         return;

@@ -284,6 +284,13 @@ static const char *missing(const struct wait_options *options, const json_t *inf
                  not_serving == 1 ? "member is" : "members are");
         return text;
     }
+    const int64_t joining = json_number(info, "members_joining", 0);
+    /* A managed topology reports a join as a change instead. */
+    if (options->ring_ready && joining > 0 && json_number(info, "topology_epoch", 0) == 0) {
+        snprintf(text, sizeof(text), "%" PRId64 " %s still joining; see 'henge status'", joining,
+                 joining == 1 ? "member is" : "members are");
+        return text;
+    }
     if (options->ring_ready && json_flag(info, "ring_pending")) {
         return "the ring has not caught up with the membership";
     }
