@@ -209,7 +209,7 @@ static void log_merge(struct node_log *log, const struct gossip_node *node, uint
         log_write(
             log->log, HENGE_LOG_WARN,
             "%s: merging two clusters: this one has %u members, and %s belongs to another with "
-            "at least %u; keys will move between them. If that is a mistake, correct the seeds "
+            "at least %u; keys may move between them. If that is a mistake, correct the seeds "
             "and restart one cluster with a different `label`",
             log->config->name, merge->own_members, address, merge->other_members);
     }

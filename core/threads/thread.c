@@ -136,8 +136,9 @@ static void *thread_main(void *argument) {
     while (is_good && atomic_load_explicit(&thread->group->stop, memory_order_acquire) == 0) {
         const uint64_t now_ns = clock_monotonic_ns();
         if (affinity_adapt(&thread->affinity, now_ns)) {
-            log_write(group->log, HENGE_LOG_INFO, "%s: leaving CPU %d, where other work starves it",
-                      thread->name, thread->affinity.cpu);
+            log_write(group->log, HENGE_LOG_DEBUG,
+                      "%s: leaving CPU %d, where other work starves it", thread->name,
+                      thread->affinity.cpu);
         }
         roles_step(thread, now_ns);
         if (has_others) { /* a flood keeps io busy, and the detector may wait for its CPU */

@@ -5,9 +5,10 @@
 #     kubectl create secret generic store --from-file=cluster.key
 #     kubectl create secret generic store-clients --from-literal=token=$(openssl rand -hex 32)
 #     kubectl apply -f examples/quorum/kubernetes.yaml
-#     kubectl exec store-0 -- henge wait --alive 5
+#     until kubectl exec store-0 -- henge wait --alive 5; do sleep 2; done
 #     kubectl exec store-0 -- henge init
-#     kubectl exec store-0 -- henge wait --alive 5 --stable --ring-ready
+#     kubectl exec store-0 -- henge wait --alive 5 --stable --ring-ready --timeout 5m
+#     kubectl wait pods --selector app=store --for condition=Ready
 #
 # Run `henge init` only for a new store. Do not set HENGE_TOPOLOGY_INIT_MEMBERS instead, because pods
 # that have lost their volumes could then begin a second one.

@@ -177,8 +177,8 @@ static void describe_wait(const struct henge_transfers *transfers, uint32_t foun
                     "store, and no new store has been initialized",
                     transfers->self->name);
     CONDITION_REMEDY(state, "if the cluster is new, run 'henge init' on one member; if it has "
-                            "data, do not: check the seeds and the network, and start the members "
-                            "that have it");
+                            "data, do not: check the seeds and the network, start the members "
+                            "that have it, and run 'henge join HOST:PORT' here with one of them");
 }
 
 void creation_report(struct henge_transfers *transfers) {

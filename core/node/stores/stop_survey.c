@@ -26,16 +26,17 @@ static uint32_t visit_ring_members(const struct henge_view *view, struct candida
     return slots;
 }
 
-/* An engine serves no requests while its store sees no majority. */
-static bool sees_majority(const struct record *record) {
+/* An engine serves no requests while its store sees no majority. Returns why, or else NULL. */
+static const char *majority_problem(const struct record *record) {
     struct markers markers;
     record_markers(record, &markers);
     for (uint32_t i = 0; i < markers.count; i++) {
         if (markers.all[i].missing == MARKER_NO_MAJORITY) {
-            return false;
+            return markers.all[i].origin == ORIGIN_NONE ? "its store is not initialized"
+                                                        : "sees no majority";
         }
     }
-    return true;
+    return NULL;
 }
 
 static void survey_member(struct stop_survey *survey, const struct view_member *entry,
@@ -51,14 +52,13 @@ static void survey_member(struct stop_survey *survey, const struct view_member *
     const bool is_serving =
         member->is_present && record_is_serving(record) && ring_slot_is_serving(up, slot);
     const bool is_polling = !record_has_stalled_store(record);
-    member->is_usable = is_serving && is_polling && sees_majority(record);
+    member->is_usable = is_serving && is_polling && majority_problem(record) == NULL;
     member->problem = !member->is_live      ? "down"
                       : !member->is_alive   ? "suspected"
                       : !member->is_present ? "did not answer"
                       : !is_serving         ? "not serving"
                       : !is_polling         ? "its storage engine has stalled"
-                      : !member->is_usable  ? "sees no majority"
-                                            : NULL;
+                                            : majority_problem(record);
 }
 
 /* Returns the ring of the member's role, or else that of all members. */
