@@ -27,7 +27,7 @@
 #include <unistd.h>
 
 enum {
-    ROUNDS = 15,
+    ROUNDS = 11,
     ROUNDS_MAX = 101,
     RUN_MS = 100,
     WARM_REQUESTS = 256, /* per thread: enough to open all of its connections */
@@ -229,10 +229,10 @@ static void print_rows(size_t rounds, size_t threads, bool json) {
 static const char help[] =
     "usage: henge bench forwarding [--all] [--json] [--rounds N] [--threads N]\n\n"
     "Measures the CPU time, system calls and latency of a 64-byte request between three\n"
-    "processes, with henge's messenger and with plain epoll sockets. Takes about 45 s.\n\n"
+    "processes, with henge's messenger and with plain epoll sockets.\n\n"
     "  --all        list every result with its quartiles\n"
     "  --json       print one JSON object\n"
-    "  --rounds N   number of rounds; default 15, at most 101\n"
+    "  --rounds N   number of rounds; default 11, at most 101\n"
     "  --threads N  run only the cases with 1, 4 or 8 threads per process\n";
 
 int main(int argc, char **argv) {

@@ -1,6 +1,6 @@
 /* bench/messenger/forwarding_calls.c - counts system calls through the linker's --wrap option,
- * which needs no privileges. These are all the calls that either channel makes once it is
- * connected, as `perf stat -e raw_syscalls:sys_enter` confirms. */
+ * which needs no privileges. The list must have every call that either channel makes for a
+ * request once it is connected. */
 #include "bench/messenger/forwarding.h"
 #include <sched.h>
 #include <sys/epoll.h>
