@@ -93,7 +93,8 @@ static double p99_us(void) {
         count += kept;
     }
     qsort(all_ns, count, sizeof(all_ns[0]), compare);
-    return (double)all_ns[count * 99 / 100] / (double)NS_PER_US;
+    const size_t rank = count * 99 / 100;
+    return (double)all_ns[rank] / (double)NS_PER_US;
 }
 
 static void run(size_t load, enum carrier carrier, size_t round) {

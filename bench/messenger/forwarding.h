@@ -80,7 +80,13 @@ void worker_watch(const struct worker *worker, int descriptor, void *data);
 void worker_replied(struct worker *worker, const struct payload *payload);
 /* Ends the process if the condition is false, unless the run is ending. */
 void worker_require(const struct worker *worker, bool holds, const char *what);
-void require(bool holds, const char *what);
+_Noreturn void fail(const char *what);
+
+static inline void require(bool holds, const char *what) {
+    if (!holds) {
+        fail(what);
+    }
+}
 
 /* The system calls that this thread has made for messaging. */
 uint64_t calls_made(void);

@@ -23,11 +23,9 @@ struct cluster {
 static pthread_barrier_t threads_barrier; /* the workers and the main thread */
 static int stop_descriptor;
 
-void require(bool holds, const char *what) {
-    if (!holds) {
-        fprintf(stderr, "henge bench forwarding: %s\n", what);
-        _exit(1);
-    }
+void fail(const char *what) {
+    fprintf(stderr, "henge bench forwarding: %s\n", what);
+    _exit(1);
 }
 
 void worker_require(const struct worker *worker, bool holds, const char *what) {
@@ -109,7 +107,7 @@ static void *work(void *argument) {
 }
 
 static void run(struct board *board, uint32_t member, const struct cluster *cluster) {
-    struct worker workers[THREADS_MAX];
+    struct worker workers[THREADS_MAX] = {0};
     stop_descriptor = eventfd(0, 0);
     pthread_barrier_init(&threads_barrier, NULL, board->threads + 1);
     for (uint32_t i = 0; i < board->threads; i++) {
