@@ -5,6 +5,7 @@ henge_room(membership
         ownership.c reactions.c reports.c returns.c step.c topology.c
         detector/datagram_path.c detector/detector.c detector/indirect.c detector/late_answers.c
         detector/congestion.c detector/link_quality.c detector/path_budget.c
+        detector/sent_times.c
         detector/path_checks.c detector/path_connections.c detector/path_list.c
         detector/path_pacing.c detector/path_retries.c detector/path_sweep.c
         detector/path_targets.c detector/probers.c detector/slot_flags.c
@@ -43,7 +44,7 @@ henge_room(membership
         protocol/placement/ring_spread.c protocol/placement/topology_log.c
         protocol/placement/topology_spread.c
         rules/list_rank.c rules/majority.c rules/profile.c rules/removal_limits.c rules/verdict.c
-        rules/repeat_budget.c
+        rules/repeat_budget.c rules/zone_delay.c
         state/change.c state/cluster_merge.c state/dead_owners.c state/dissemination_bound.c
         state/forgetting.c state/installed_ring.c state/isolation.c state/leave_proof.c state/member_interning.c
         state/merge.c state/missing.c state/node_state.c state/owner_list.c

@@ -24,6 +24,7 @@
 #include "membership/detector/paths.h"
 #include "membership/detector/peers.h"
 #include "membership/detector/reachability.h"
+#include "membership/detector/sent_times.h"
 #include "membership/detector/timeouts.h"
 #include "membership/wire/outbox.h"
 #include "membership/wire/probe_wire.h"
@@ -37,7 +38,6 @@ enum {
     NACK_PERCENT = 80, /* of the remaining time, so the NACK arrives before the probe ends */
     PENDING_REPORTS_MAX = 64,
     HINTED_PEERS_MAX = 4, /* peers probed on the hints of one source within half a period */
-    SENT_TIMES = 32,
     HINT_HISTORY_MAX = 16,
     HINT_HISTORY_PERIODS = 4,
     SILENCE_CHECKS_MAX = 4,   /* at a time; they count toward VERIFICATIONS_MAX */
@@ -176,15 +176,6 @@ struct stream_peers {
     uint64_t slots; /* bit slot % 64; a collision costs one stream, or delays the effect */
     /* The stream ping of the last probe whose direct pings went unanswered. */
     uint32_t sequence;
-};
-
-/* When the latest sequence numbers were used (congestion.c). */
-struct sent_times {
-    struct sent_time {
-        uint32_t sequence; /* the first that was used at this time */
-        uint32_t us;       /* wraps around */
-    } entries[SENT_TIMES]; /* the latest first */
-    uint32_t count;
 };
 
 struct recent_hint {
@@ -426,16 +417,13 @@ bool datagram_path_needs_stream(const struct detector *detector, uint32_t slot);
 void datagram_path_probe_failed(struct detector *detector);
 
 /* congestion.c */
-void congestion_sequence_used(struct detector *detector);
 /* A periodic probe of this peer starts. */
 void congestion_probed(struct detector *detector, const struct peer *peer);
 /* Call it for each PING for this incarnation. */
 void congestion_pinged(struct detector *detector, const struct incoming *ping);
 /* Call it for a known peer's own ACK. Returns true if its zone is to be reported as congested. */
 bool congestion_acked(struct detector *detector, const struct incoming *ack);
-/* These two take the index of a zone's budget. */
-void congestion_check_failed(struct detector *detector, uint32_t index);
-/* Returns whether the zone's latest answer is recent, and was timely. */
+/* Returns whether the latest answer of the zone with this budget is recent, and was timely. */
 bool congestion_is_ruled_out(const struct detector *detector, uint32_t index);
 /* The timeout that the recent congestion of the peer's zone calls for, or 0. */
 uint64_t congestion_timeout_ns(const struct detector *detector, const struct peer *peer);

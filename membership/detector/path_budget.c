@@ -30,7 +30,7 @@ static uint32_t reserve_size(const struct detector *detector, uint32_t index) {
 bool path_budget_draw(struct detector *detector, uint32_t index) {
     struct repeat_budget *budget = &detector->paths.budgets.of[index];
     const uint64_t period_ns = detector->settings.period_ns, now_ns = detector->now_ns;
-    detector->paths.zones[index].delay.doubted_ns = now_ns;
+    zone_delay_doubted(&detector->paths.zones[index].delay, now_ns);
     return (budget->queued_until_ns <= now_ns &&
             repeat_budget_draw(budget, CHECK_PINGS, reserve_size(detector, index), period_ns,
                                now_ns)) ||

@@ -31,6 +31,7 @@
 #include "base/min_max.h"
 #include "membership/detector/slot_flags.h"
 #include "membership/rules/repeat_budget.h"
+#include "membership/rules/zone_delay.h"
 
 struct detector;
 struct detector_peer;
@@ -97,28 +98,13 @@ struct path_retries {
     uint64_t due_ns, stream_due_ns, inquiry_due_ns;
 };
 
-enum baseline { BASELINE_ASSUMED, BASELINE_REJECTED, BASELINE_CONFIRMED };
-
-/* Round-trip times to a zone: see congestion.c. */
-struct zone_delay {
-    uint32_t usual_us, standing_us;
-    /* The lead of late answers over timely ones; the last one's peer, round trip and arrival. */
-    uint16_t late_count, late_slot;
-    uint32_t late_us, late_at_us;
-    uint8_t first_tries; /* consecutive periodic probes whose first ping was answered */
-    bool is_probed;      /* that of the latest one has not been yet */
-    uint8_t baseline;    /* enum baseline */
-    uint64_t next_report_ns;
-    uint64_t clear_until_ns; /* a while after the latest answer; 0 if that was late */
-    uint64_t doubted_ns;     /* when a peer last needed a check */
-};
-
 /* The peers that share a budget. */
 struct path_zone {
     struct zone_delay delay;
     uint32_t tracked_count;
     uint32_t retry_slot; /* where the current round of retries continues */
     uint64_t next_round_ns, retried_ns;
+    uint64_t next_report_ns; /* of congestion */
 };
 
 /* Start with all zero. */

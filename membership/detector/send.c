@@ -16,7 +16,7 @@ uint32_t send_next_sequence(struct detector *detector) {
     if (++detector->sequence == 0) {
         detector->sequence = 1;
     }
-    congestion_sequence_used(detector);
+    sent_times_add(&detector->sent_times, detector->sequence, detector->now_ns);
     return detector->sequence;
 }
 

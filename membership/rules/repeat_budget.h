@@ -16,7 +16,7 @@
  * A member that stays silent draws only on the window, so the reserve is full again for the next
  * fault.
  *
- * A zone whose answers are late is *congested* (detector/congestion.c). An answer then pays back
+ * A zone whose answers are late is *congested* (zone_delay.h). An answer then pays back
  * only its question, and the window also has to pay for what is otherwise free: verifications,
  * redundant gossip, deferred challenges and return notices. The reserve is locked too, but only
  * while packets keep arriving, because a congested link may fail completely. Work that is merely
