@@ -443,6 +443,8 @@ void own_refute(struct detector *detector, uint32_t received, uint64_t reporter)
  * guard. */
 void own_step_late(struct detector *detector, uint64_t gap_ns);
 void own_resume(struct detector *detector);
+/* True while the packets that it reads may have waited for the end of a pause. */
+bool own_has_just_resumed(const struct detector *detector);
 void own_recover(struct detector *detector);
 /* A ping has reached this node at its advertised address. */
 void own_pinged(struct detector *detector);

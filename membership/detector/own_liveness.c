@@ -115,6 +115,13 @@ void own_resume(struct detector *detector) {
     }
 }
 
+bool own_has_just_resumed(const struct detector *detector) {
+    const uint64_t repeat_ns = REPEATED_PAUSE_PERIODS * detector->settings.period_ns;
+    const uint64_t reading_ns = LATE_MARGIN_US * NS_PER_US;
+    return detector->pause_ns > 0 ||
+           detector->now_ns + repeat_ns < detector->recent_pause_until_ns + reading_ns;
+}
+
 /* Past pauses say little about a node that has since run on time for a period. Successful
  * probes would take several stretched periods to restore its health, and until then it confirms no
  * suspicion, which delays the next failover in a small cluster. */

@@ -105,6 +105,7 @@ static void receive_ping(struct detector *detector, const struct incoming *incom
     handle_held_status(detector, incoming);
     struct probe_message reply = *ping;
     reply.held = held_of_sender(detector, incoming);
+    reply.was_paused = own_has_just_resumed(detector);
     reply.vitals = send_vitals(detector);
     reply.checksums = send_checksums(detector, reply.sequence);
     detector->counters.acks_sent += send_answer(detector, incoming, MESSAGE_ACK, &reply);

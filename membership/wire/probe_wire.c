@@ -37,7 +37,9 @@ enum probe_wire_result probe_wire_get(struct bytes_reader *reader,
         message_out->generation = bytes_get_u64(reader);
     }
     if (type <= MESSAGE_PING_REQ) {
-        message_out->held.flags = bytes_get_u8(reader) & HELD_BITS;
+        const uint8_t flags = bytes_get_u8(reader);
+        message_out->held.flags = flags & HELD_BITS;
+        message_out->was_paused = type == MESSAGE_ACK && (flags & WAS_PAUSED) != 0;
         message_out->held.version = version_get(reader);
         message_out->held.version = message_out->held.flags != 0 ? message_out->held.version : 0;
     }
@@ -66,7 +68,8 @@ void probe_wire_put(struct bytes_writer *writer, const struct probe_message *mes
         bytes_put_u64(writer, message->generation);
     }
     if (type <= MESSAGE_PING_REQ) {
-        bytes_put_u8(writer, message->held.flags);
+        bytes_put_u8(writer,
+                     (uint8_t)(message->held.flags | (message->was_paused ? WAS_PAUSED : 0)));
         bytes_put_u32(writer, message->held.version);
     }
     if (type <= MESSAGE_ACK) {

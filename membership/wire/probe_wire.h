@@ -31,9 +31,9 @@
 
 /* The held status: the sender's view of the receiver (PING, ACK) or of the target (PING_REQ).
  *
- *     u8   bit 0 SUSPECT, bit 1 DEAD; none: ALIVE or unknown
+ *     u8   bit 0 SUSPECT, bit 1 DEAD; none: ALIVE or unknown. Bit 2 is probe_message.was_paused
  *     u32  the version with this status; 0 without a flag */
-enum { HELD_SUSPECT = 1, HELD_DEAD = 2, HELD_BITS = HELD_SUSPECT | HELD_DEAD };
+enum { HELD_SUSPECT = 1, HELD_DEAD = 2, HELD_BITS = HELD_SUSPECT | HELD_DEAD, WAS_PAUSED = 4 };
 
 struct held {
     uint8_t flags;
@@ -73,6 +73,7 @@ struct probe_message {
     struct held held;
     struct vitals vitals;
     uint8_t checksums;     /* 0 if there are none */
+    bool was_paused;       /* an ACK's sender has just resumed, so the ping may have waited there */
     uint32_t remaining_us; /* until the sender's probe ends */
 };
 
