@@ -30,7 +30,14 @@ static uint32_t reserve_size(const struct detector *detector, uint32_t index) {
 bool path_budget_draw(struct detector *detector, uint32_t index) {
     struct repeat_budget *budget = &detector->paths.budgets.of[index];
     const uint64_t period_ns = detector->settings.period_ns, now_ns = detector->now_ns;
-    zone_delay_doubted(&detector->paths.zones[index].delay, now_ns);
+    struct zone_delay *delay = &detector->paths.zones[index].delay;
+    /* The losses that spent the reserve have ended, and there is no sign that checks caused them. */
+    if (zone_delay_take_recovery(delay, (struct delay_clock){now_ns, period_ns}) &&
+        !repeat_budget_was_congested(budget, period_ns, now_ns)) {
+        const uint32_t size = reserve_size(detector, index);
+        repeat_budget_refund(budget, size, size, period_ns);
+    }
+    zone_delay_doubted(delay, now_ns);
     return (budget->queued_until_ns <= now_ns &&
             repeat_budget_draw(budget, CHECK_PINGS, reserve_size(detector, index), period_ns,
                                now_ns)) ||
@@ -38,6 +45,9 @@ bool path_budget_draw(struct detector *detector, uint32_t index) {
 }
 
 void path_budget_refund(struct detector *detector, uint32_t index, uint32_t lost_pings) {
+    if (lost_pings > 0) {
+        zone_delay_check_lossy(&detector->paths.zones[index].delay, detector->now_ns);
+    }
     repeat_budget_refund(&detector->paths.budgets.of[index], CHECK_PINGS - lost_pings,
                          reserve_size(detector, index), detector->settings.period_ns);
 }

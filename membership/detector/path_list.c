@@ -212,7 +212,7 @@ static void mark_unreachable(struct detector *detector, const struct path_check 
     set_flags(detector, check->slot,
               PATH_UNREACHABLE | (is_swept ? PATH_SWEPT : 0U) | (is_filtered ? PATH_FILTERED : 0U));
     path_retries_wake(detector);
-    zone_delay_check_failed(&detector->paths.zones[check->budget].delay);
+    zone_delay_check_failed(&detector->paths.zones[check->budget].delay, detector->now_ns);
     if (is_swept) {
         path_sweep_extend(&detector->paths.sweep);
     } else if (local_health_is_poor(&detector->health)) {

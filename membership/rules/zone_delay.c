@@ -35,8 +35,13 @@ void zone_delay_doubted(struct zone_delay *delay, uint64_t now_ns) {
     delay->doubted_ns = now_ns;
 }
 
+void zone_delay_check_lossy(struct zone_delay *delay, uint64_t now_ns) {
+    delay->lossy_ns = now_ns;
+}
+
 /* Few answers get through a badly overloaded link, so the losses count for half of the lead. */
-void zone_delay_check_failed(struct zone_delay *delay) {
+void zone_delay_check_failed(struct zone_delay *delay, uint64_t now_ns) {
+    delay->lossy_ns = now_ns;
     delay->lead = (uint8_t)max_of((int)delay->lead, LATE_LEAD / 2);
     if (delay->baseline == BASELINE_ASSUMED) {
         delay->baseline = BASELINE_REJECTED;
@@ -131,4 +136,17 @@ void zone_delay_learn(struct zone_delay *delay, struct timed_answer answer, bool
     } else if ((is_lossless && answer.is_first_try) || (delay->lead == 0 && !is_congested)) {
         move_baseline(delay, us, SLOW_DIVISOR);
     }
+}
+
+/* --- The calm --- */
+
+/* Half of the calm time is enough, because a lossy network fails a ping of almost every check. */
+bool zone_delay_take_recovery(struct zone_delay *delay, struct delay_clock clock) {
+    const bool has_answered_since = delay->clear_until_ns > delay->lossy_ns + calm_ns(clock);
+    if (delay->lossy_ns == 0 || delay->lossy_ns + calm_ns(clock) / 2 > clock.now_ns ||
+        !has_answered_since || !zone_delay_is_clear(delay, clock.now_ns)) {
+        return false;
+    }
+    delay->lossy_ns = 0;
+    return true;
 }

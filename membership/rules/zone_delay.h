@@ -50,6 +50,7 @@ struct zone_delay {
     uint32_t late_us, late_at_us;
     uint64_t clear_until_ns; /* a while after the latest answer; 0 if that was late */
     uint64_t doubted_ns;     /* when a peer last needed a check */
+    uint64_t lossy_ns;       /* when a check last lost a ping; 0 once the zone has recovered */
 };
 
 struct delay_clock {
@@ -71,9 +72,11 @@ enum lateness {
 
 /* A regular probe of one of the zone's peers starts. */
 void zone_delay_probed(struct zone_delay *delay);
-/* A peer has missed a ping, so its path is being checked. */
+/* A check of the path to one of its peers starts. */
 void zone_delay_doubted(struct zone_delay *delay, uint64_t now_ns);
-void zone_delay_check_failed(struct zone_delay *delay);
+/* Such a check has ended with an answer after some losses, or without any answer. */
+void zone_delay_check_lossy(struct zone_delay *delay, uint64_t now_ns);
+void zone_delay_check_failed(struct zone_delay *delay, uint64_t now_ns);
 
 /* Judges an answer. A link that `has_proved_thin` is given no benefit of the doubt, or any burst
  * would renew its overload before this node noticed. */
@@ -84,6 +87,9 @@ enum lateness zone_delay_judge(struct zone_delay *delay, struct timed_answer ans
 void zone_delay_learn(struct zone_delay *delay, struct timed_answer answer, bool is_congested,
                       uint32_t timeout_us, struct delay_clock clock);
 
+/* Returns true, once, if the last check that lost a ping was a while ago, and the zone has answered
+ * promptly since. */
+bool zone_delay_take_recovery(struct zone_delay *delay, struct delay_clock clock);
 /* Returns whether the latest answer is recent, and was timely. */
 static inline bool zone_delay_is_clear(const struct zone_delay *delay, uint64_t now_ns) {
     return now_ns < delay->clear_until_ns;

@@ -5,7 +5,7 @@ henge_unit_test(test_detector TIER quick
         test_detector_profile.c test_detector_reach.c test_detector_self.c test_detector_silence.c
         test_detector_streams.c test_detector_units.c test_detector_verify.c test_detector_wire.c
         test_detector_hints.c test_detector_paths.c test_detector_zones.c
-        test_detector_budget.c detector_world.c
+        test_detector_budget.c test_zone_delay.c detector_world.c
     LINK membership m)
 henge_unit_test(test_membership TIER quick
     SOURCES test_anti_entropy.c test_broadcast.c test_decoders.c test_dissemination.c
