@@ -230,8 +230,7 @@ bool membership_report(struct membership *membership, const struct detector_repo
         return true;
     case REPORT_CONGESTED:
         if (is_member) {
-            repeat_budget_congested(node_state_budget(state, slot), state->settings.probe_period_ns,
-                                    now_ns);
+            node_state_congested(state, slot, report->number);
         }
         return true;
     default:

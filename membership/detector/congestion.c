@@ -105,5 +105,9 @@ uint64_t congestion_timeout_ns(const struct detector *detector, const struct pee
         return 0;
     }
     const uint64_t standing_ns = detector->paths.zones[index].delay.standing_us * NS_PER_US;
-    return min_of(standing_ns + standing_ns / 4, detector->settings.timeout_max_ns);
+    /* A queue that stands is like distance: a shorter timeout would fail every ping. */
+    const uint64_t longest_ns = path_budget_is_queued(detector, peer)
+                                    ? FAR_PERIODS * detector->settings.period_ns
+                                    : detector->settings.timeout_max_ns;
+    return min_of(standing_ns + standing_ns / 4, longest_ns);
 }

@@ -38,6 +38,9 @@ enum {
     NACK_PERCENT = 80, /* of the remaining time, so the NACK arrives before the probe ends */
     PENDING_REPORTS_MAX = 64,
     HINTED_PEERS_MAX = 4, /* peers probed on the hints of one source within half a period */
+    /* The maximum direct timeout, in periods, for a peer whose round trip takes longer than the
+     * settings allow for. */
+    FAR_PERIODS = 2,
     HINT_HISTORY_MAX = 16,
     HINT_HISTORY_PERIODS = 4,
     SILENCE_CHECKS_MAX = 4,   /* at a time; they count toward VERIFICATIONS_MAX */

@@ -75,7 +75,8 @@ enum report_kind {
      * `flag`, this node's probes fail to reach it. `slot` is that of its name or 0, and `number`
      * has the low bits of its name hash. */
     REPORT_UNEXPECTED_PING,
-    REPORT_CONGESTED /* answers from the zone of the peer in `slot` are late (congestion.c) */
+    /* Answers from the zone of the peer in `slot` are late, and take `number` microseconds. */
+    REPORT_CONGESTED
 };
 
 enum path_flags {

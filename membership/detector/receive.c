@@ -228,9 +228,13 @@ static void receive_ack(struct detector *detector, struct incoming *incoming) {
         datagram_path_acked(detector, incoming);
         if (congestion_acked(detector, incoming)) {
             const uint32_t slot = peers_slot(&detector->peers, incoming->peer);
-            (void)notify(detector,
-                         &(struct detector_report){.kind = REPORT_CONGESTED, .slot = slot});
-            paths_congested(detector, path_budget_index(detector, slot));
+            const uint32_t budget = path_budget_index(detector, slot);
+            const struct detector_report report = {
+                .kind = REPORT_CONGESTED,
+                .slot = slot,
+                .number = detector->paths.zones[budget].delay.standing_us};
+            (void)notify(detector, &report);
+            paths_congested(detector, budget);
         }
     }
 }

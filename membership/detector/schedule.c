@@ -10,9 +10,6 @@
 #include "henge/members.h"
 
 enum {
-    /* The maximum direct timeout, in periods, for a peer that is more distant than the settings
-     * allow for. */
-    FAR_PERIODS = 2,
     STEADY_DIVISOR = 8, /* an RTT is steady if its deviation is below 1/8 of its mean */
     /* The length of the indirect stage, in direct timeouts. Indirect probers send their NACKs after
      * 4/5 of it, which leaves the last fifth for delivery. */
@@ -84,7 +81,7 @@ static uint64_t far_timeout(const struct detector *detector, const struct peer *
 }
 
 /* At most half of the period, because the indirect stage needs the other half. */
-uint64_t schedule_direct_timeout(const struct detector *detector, const struct peer *peer) {
+static uint64_t usual_timeout(const struct detector *detector, const struct peer *peer) {
     const struct detector_settings *settings = &detector->settings;
     if (is_far(detector, peer)) {
         return far_timeout(detector, peer);
@@ -98,6 +95,10 @@ uint64_t schedule_direct_timeout(const struct detector *detector, const struct p
     uint64_t half_ns = probe_period(detector) / 2;
     timeout_ns = local_health_scale(&detector->health, timeout_ns) + schedule_backlogs(detector);
     return timeout_ns < half_ns ? timeout_ns : half_ns;
+}
+
+uint64_t schedule_direct_timeout(const struct detector *detector, const struct peer *peer) {
+    return time_later(usual_timeout(detector, peer), congestion_timeout_ns(detector, peer));
 }
 
 /* The duration of a probe. In SWIM it is the whole period, but with known round-trip times a probe

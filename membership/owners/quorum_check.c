@@ -117,6 +117,16 @@ static bool ask(const struct sample *sample, const struct sampled *sampled,
     return true;
 }
 
+static uint64_t try_ns(const struct node_state *state) {
+    return node_state_scaled_ns(state, suspicion_answer_ns(state));
+}
+
+/* A further try is futile if the queue on its way would hold it up until the check has ended. */
+static bool is_futile(const struct quorum_check *check, struct node_state *state, uint32_t slot) {
+    return check->tries > 0 &&
+           node_state_queue_ns(state, slot) > (QUORUM_CHECK_TRIES - check->tries) * try_ns(state);
+}
+
 /* Asks the awaited members that have not had the current try, and counts it once all have. Returns
  * false if a budget has held one back. */
 static bool continue_try(struct quorum_check *check, struct node_state *state,
@@ -132,6 +142,9 @@ static bool continue_try(struct quorum_check *check, struct node_state *state,
         struct repeat_budget *budget = node_state_budget(state, sampled->slot);
         if (is_limited && !repeat_budget_take(budget, 1, period_ns, state->now_ns)) {
             is_complete = false;
+            continue;
+        }
+        if (!is_limited && is_futile(check, state, sampled->slot)) {
             continue;
         }
         if (!ask(sample, sampled, state, claim)) {
@@ -211,7 +224,7 @@ void quorum_check_step(struct quorum_check *check, struct node_state *state,
         finish(check, state);
         return;
     }
-    check->due_ns = state->now_ns + node_state_scaled_ns(state, suspicion_answer_ns(state));
+    check->due_ns = state->now_ns + try_ns(state);
     if (continue_try(check, state, claim, can_wait(check, state))) {
         return;
     }

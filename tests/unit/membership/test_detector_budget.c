@@ -229,6 +229,29 @@ Test(budget, one_stalled_peer_is_no_congestion) {
     cr_assert_eq(self->congestions, 0);
 }
 
+Test(budget, peers_that_pause_together_are_no_congestion) {
+    for (uint32_t i = 0; i < PER_ZONE; i++) {
+        const uint32_t peer = 1 + i * ZONES;
+        world.nodes[peer].is_paused = true;
+        detector_verify(self->detector, peer + 1, world.nodes[peer].generation, 0, true);
+    }
+    world_run(2 * PERIOD);
+    for (uint32_t i = 0; i < PER_ZONE; i++) {
+        world.nodes[1 + i * ZONES].is_paused = false;
+    }
+    world_run(5 * PERIOD);
+    cr_assert_eq(self->congestions, 0);
+}
+
+Test(budget, probes_wait_for_a_queue_that_is_longer_than_their_timeout) {
+    world.latency_ns = 600 * NS_PER_MS;
+    (void)hinted_probes_in(15);
+    const struct detector_counters before = world_counters(0);
+    run_long(10);
+    cr_assert_gt(world_counters(0).probes_sent, before.probes_sent);
+    cr_assert_eq(world_counters(0).probes_indirect, before.probes_indirect);
+}
+
 Test(budget, further_zones_share_the_budgets) {
     struct repeat_budgets budgets = {0};
     for (uint32_t zone = 100; zone < 200; zone++) {

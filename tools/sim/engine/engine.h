@@ -95,6 +95,7 @@ struct link_fault {
 struct uplink {
     struct uplink *next; /* the one that was added before */
     uint64_t bytes_per_s;
+    bool is_shared;
     uint64_t free_ns[UPLINK_WAYS]; /* when the queue will be empty */
     uint64_t offered_ns[UPLINK_WAYS];
 };
@@ -337,6 +338,8 @@ void uplinks_destroy(struct sim *sim);
 /* Advances *time_ns to when the packet has passed the uplinks on its way. Returns false if one of
  * them drops it. `to` may be SIM_NOBODY. */
 bool uplinks_pass(const struct host *from, uint32_t to, size_t bytes, uint64_t *time_ns);
+/* The host has sent a packet that a partition will drop. */
+void uplinks_waste(const struct host *from, size_t bytes);
 bool uplinks_are_full(const struct host *from, const struct host *to);
 
 /* hints.c */

@@ -92,6 +92,7 @@ static void transmit(struct host *from, const struct flight *flight) {
     }
     if (flight->to != SIM_NOBODY && sim_is_cut(sim, from->number, flight->to)) {
         sim->counts.cut++;
+        uplinks_waste(from, bytes);
         return;
     }
     if (is_lost(from, flight->to)) {

@@ -2,13 +2,17 @@
  *
  *     group A --- uplink --- the other hosts --- uplink --- group B
  *
- * Each direction of an uplink has a queue, which drops what would wait for too long (tail drop). */
+ * Each direction of an uplink has a queue, which drops what would wait for too long (tail drop).
+ *
+ * A link that all hosts are behind is *shared*, like a hub or the network of one machine. It has a
+ * single queue, which every packet passes, even one that a partition drops afterwards. */
 #include "base/min_max.h"
 #include "tools/sim/engine/engine.h"
 #include "tools/sim/engine/sim_memory.h"
 #include <stdlib.h>
 
 #define QUEUE_NS (200 * NS_PER_MS)
+#define SHARED_QUEUE_NS (500 * NS_PER_MS)
 
 enum { HEADER_BYTES = 42 }; /* Ethernet, IPv4 and UDP */
 
@@ -16,6 +20,7 @@ void uplinks_add(struct sim *sim, const struct sim_action *action) {
     struct uplink *uplink = sim_zeroed(1, sizeof(*uplink));
     uplink->next = sim->uplinks;
     uplink->bytes_per_s = max_of((uint64_t)action->amount * action->who.count, UINT64_C(1));
+    uplink->is_shared = action->who.count == sim->settings.hosts;
     sim->uplinks = uplink;
     for (uint32_t i = 0; i < action->who.count; i++) {
         sim->hosts[action->who.first + i * action->who.step].uplink = uplink;
@@ -31,7 +36,8 @@ void uplinks_destroy(struct sim *sim) {
 }
 
 static bool is_full(const struct uplink *uplink, enum uplink_way way, uint64_t time_ns) {
-    return uplink != NULL && uplink->free_ns[way] > time_ns + QUEUE_NS;
+    return uplink != NULL &&
+           uplink->free_ns[way] > time_ns + (uplink->is_shared ? SHARED_QUEUE_NS : QUEUE_NS);
 }
 
 static bool enqueue(struct uplink *uplink, enum uplink_way way, size_t bytes, uint64_t *time_ns) {
@@ -47,9 +53,23 @@ static bool enqueue(struct uplink *uplink, enum uplink_way way, size_t bytes, ui
     return true;
 }
 
+static bool is_shared(const struct uplink *uplink) {
+    return uplink != NULL && uplink->is_shared;
+}
+
+void uplinks_waste(const struct host *from, size_t bytes) {
+    uint64_t time_ns = from->sim->now_ns;
+    if (is_shared(from->uplink)) {
+        (void)enqueue(from->uplink, UPLINK_OUT, bytes, &time_ns);
+    }
+}
+
 bool uplinks_pass(const struct host *from, uint32_t to, size_t bytes, uint64_t *time_ns) {
     if (from->sim->uplinks == NULL || to == SIM_NOBODY) {
         return true;
+    }
+    if (is_shared(from->uplink)) {
+        return enqueue(from->uplink, UPLINK_OUT, bytes, time_ns);
     }
     struct uplink *last = from->sim->hosts[to].uplink;
     return from->uplink == last || (enqueue(from->uplink, UPLINK_OUT, bytes, time_ns) &&
@@ -58,7 +78,7 @@ bool uplinks_pass(const struct host *from, uint32_t to, size_t bytes, uint64_t *
 
 bool uplinks_are_full(const struct host *from, const struct host *to) {
     const uint64_t now_ns = from->sim->now_ns;
-    return from->uplink != to->uplink &&
+    return (from->uplink != to->uplink || is_shared(from->uplink)) &&
            (is_full(from->uplink, UPLINK_OUT, now_ns) || is_full(to->uplink, UPLINK_IN, now_ns));
 }
 

@@ -431,6 +431,21 @@ Test(own_side, congestion_does_not_delay_the_check_after_new_evidence) {
     cr_assert_eq(current_side(), SIDE_MINORITY);
 }
 
+Test(own_side, a_check_omits_the_tries_that_a_queue_would_delay_beyond_its_end) {
+    form(21);
+    for_each(1, 20, silence);
+    const struct detector_report report = {
+        .kind = REPORT_CONGESTED, .slot = slot_of(1), .number = 1200000};
+    (void)membership_report(node, &report, self->now_ns);
+    fail_probe();
+    for (uint32_t ms = 0; ms < SCREENING_MS + CHECK_MS; ms += 50) {
+        (void)membership_report(node, &report, self->now_ns);
+        run(50);
+    }
+    cr_assert_eq(current_side(), SIDE_MINORITY);
+    cr_assert_eq(queries(), 2 * (SCREENING_SAMPLE + 20));
+}
+
 Test(own_side, an_unclear_side_is_rechecked_cheaply_until_it_gets_worse) {
     form(61);
     for_each(1, 37, silence);
