@@ -13,6 +13,7 @@
  * message has been sent by then, so the client keeps its queue and reconnects. */
 #include "base/hash.h"
 #include "services/messenger/links.h"
+#include "services/messenger/limit_log.h"
 #include "services/messenger/messenger_internal.h"
 #include <string.h>
 

@@ -1,4 +1,5 @@
 /* services/messenger/limit_log.c - see limit_log.h. */
+#include "services/messenger/limit_log.h"
 #include "services/messenger/messenger_internal.h"
 #include <errno.h>
 

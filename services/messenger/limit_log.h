@@ -5,17 +5,9 @@
 #ifndef SERVICES_MESSENGER_LIMIT_LOG_H
 #define SERVICES_MESSENGER_LIMIT_LOG_H
 
-struct henge_messenger;
+#include "services/messenger/limit.h"
 
-/* What can keep a messenger from opening a connection, or from sending a request. */
-enum limit {
-    LIMIT_CONNECTIONS = 0,
-    LIMIT_REQUESTS,
-    LIMIT_SHARED_STREAMS,
-    LIMIT_DESCRIPTORS,
-    LIMIT_PORTS,
-    LIMITS
-};
+struct henge_messenger;
 
 /* Logs that the limit has been reached, at growing intervals. */
 void limit_log(struct henge_messenger *messenger, enum limit limit);

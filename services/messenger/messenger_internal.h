@@ -45,7 +45,7 @@
 #include "base/log_pace.h"
 #include "base/map.h"
 #include "services/messenger/extensions.h"
-#include "services/messenger/limit_log.h"
+#include "services/messenger/limit.h"
 #include "services/messenger/message.h"
 #include "services/messenger/sampler_state.h"
 #include "services/messenger/send_queue.h"

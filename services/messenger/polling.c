@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "services/messenger/links.h"
+#include "services/messenger/limit_log.h"
 #include "services/messenger/messenger_internal.h"
 
 static bool has_events(const struct henge_messenger *messenger) {

@@ -12,6 +12,7 @@
  * has been processed. The amount is fixed at that moment, so later traffic cannot extend it. */
 #include "base/clock.h"
 #include "services/messenger/links.h"
+#include "services/messenger/limit_log.h"
 #include "services/messenger/messenger_internal.h"
 
 static uint32_t index_of(const struct henge_messenger *messenger, const struct request *request) {
