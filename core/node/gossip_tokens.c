@@ -86,8 +86,8 @@ static enum henge_status make_active(struct gossip_node *node, const uint8_t *ch
     return set_payload(node, &fields, choices, choices_bytes, now_ns);
 }
 
-/* Ends this node's turn in the queue. If it stays JOINING, its record has to show that (has_tokens),
- * and another candidate for one virtual node is as random as the first. */
+/* Ends this node's turn in the queue. If it stays JOINING, its record has to show that by a choice
+ * (has_tokens), and another candidate for one virtual node is as random as the first. */
 static enum henge_status leave_queue(struct gossip_node *node, const uint8_t *choices,
                                      uint8_t choices_bytes, uint64_t now_ns) {
     static const uint8_t second_candidate = 1;

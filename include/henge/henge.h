@@ -68,6 +68,7 @@
 #include <henge/config.h>
 #include <henge/connections.h>
 #include <henge/events.h>
+#include <henge/fetch.h>
 #include <henge/follower.h>
 #include <henge/health.h>
 #include <henge/installed_ring.h>

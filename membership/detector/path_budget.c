@@ -31,7 +31,7 @@ bool path_budget_draw(struct detector *detector, uint32_t index) {
     struct repeat_budget *budget = &detector->paths.budgets.of[index];
     const uint64_t period_ns = detector->settings.period_ns, now_ns = detector->now_ns;
     struct zone_delay *delay = &detector->paths.zones[index].delay;
-    /* The losses that spent the reserve have ended, and there is no sign that checks caused them. */
+    /* The losses that spent the reserve have ended, and checks do not seem to have caused them. */
     if (zone_delay_take_recovery(delay, (struct delay_clock){now_ns, period_ns}) &&
         !repeat_budget_was_congested(budget, period_ns, now_ns)) {
         const uint32_t size = reserve_size(detector, index);

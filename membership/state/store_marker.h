@@ -10,8 +10,8 @@
  *
  * Markers pace joins, drains and restarts. They are never evidence for a DELETE, because a digest
  * recurs when a ring changes back. */
-#ifndef CORE_NODE_STORES_STORE_MARKER_H
-#define CORE_NODE_STORES_STORE_MARKER_H
+#ifndef MEMBERSHIP_STATE_STORE_MARKER_H
+#define MEMBERSHIP_STATE_STORE_MARKER_H
 
 #include "base/hash.h"
 #include "membership/state/record_marks.h"
