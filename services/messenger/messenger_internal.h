@@ -49,7 +49,6 @@
 #include "services/messenger/message.h"
 #include "services/messenger/sampler_state.h"
 #include "services/messenger/send_queue.h"
-#include "services/messenger/yielding.h"
 #include "core/queues/inbox.h"
 #include "core/roles/messenger_io.h"
 #include "core/service/service.h"
@@ -192,6 +191,12 @@ struct messenger_settings {
     uint16_t service;
     uint64_t early_flush_bytes;
     bool is_client;
+};
+
+/* See yielding.h. */
+struct yielding {
+    uint64_t checked_ns; /* the last check, or the last wake-up */
+    uint64_t busy_bytes; /* of records since the last check */
 };
 
 struct henge_messenger {

@@ -13,6 +13,7 @@
  * true for a request that times out in the queue. */
 #include "base/assert.h"
 #include "services/messenger/messenger_internal.h"
+#include "services/messenger/yielding.h"
 #include <endian.h>
 #include <string.h>
 

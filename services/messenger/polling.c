@@ -4,6 +4,7 @@
 #include "services/messenger/links.h"
 #include "services/messenger/limit_log.h"
 #include "services/messenger/messenger_internal.h"
+#include "services/messenger/yielding.h"
 
 static bool has_events(const struct henge_messenger *messenger) {
     return !list_is_empty(&messenger->receiving) || !list_is_empty(&messenger->ended) ||

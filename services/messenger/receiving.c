@@ -5,6 +5,7 @@
  * behind therefore slows its senders down, and nothing accumulates here. */
 #include "base/assert.h"
 #include "services/messenger/messenger_internal.h"
+#include "services/messenger/yielding.h"
 #include "services/messenger/primary_route.h"
 #include <string.h>
 

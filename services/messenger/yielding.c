@@ -1,6 +1,7 @@
 /* services/messenger/yielding.c - see yielding.h. */
 #include "core/threads/priority.h"
 #include "services/messenger/messenger_internal.h"
+#include "services/messenger/yielding.h"
 #include <sched.h>
 
 enum {

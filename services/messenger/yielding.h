@@ -10,11 +10,6 @@
 
 struct henge_messenger;
 
-struct yielding {
-    uint64_t checked_ns; /* the last check, or the last wake-up */
-    uint64_t busy_bytes; /* of records since the last check */
-};
-
 /* Yields if a henge thread is waiting for the CPU. */
 void yield_if_needed(struct henge_messenger *messenger, uint64_t now_ns);
 /* The same, and then runs the messenger's own transport. */
