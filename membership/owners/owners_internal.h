@@ -51,6 +51,7 @@ struct vote_release {
 struct stray {
     uint64_t origin; /* 0: there is none, or the list has had a majority or been given up */
     uint32_t role_id, name_id;
+    uint32_t lead; /* of the saved records with that origin over the others */
     bool has_new_rival;
 };
 

@@ -16,17 +16,23 @@ uint64_t stray_origins_digest(const struct record *record) {
     return digest;
 }
 
+/* Some saved records may be those of strays, so the majority among them decides (Boyer-Moore). */
 void stray_restored(struct owners *owners, const struct record *record) {
     struct stray *stray = &owners->stray;
     struct markers markers;
-    if (stray->origin != ORIGIN_NONE || MUTANT(STRAY_LIST_OFFERED)) {
+    record_markers(record, &markers);
+    const struct marker *marker = &markers.all[0];
+    if (markers.count == 0 || marker->origin == ORIGIN_NONE || MUTANT(STRAY_LIST_OFFERED)) {
         return;
     }
-    record_markers(record, &markers);
-    if (markers.count > 0) {
-        *stray = (struct stray){.origin = markers.all[0].origin,
-                                .role_id = markers.all[0].role_id,
-                                .name_id = markers.all[0].name_id};
+    if (stray->origin == ORIGIN_NONE) {
+        *stray = (struct stray){.origin = marker->origin,
+                                .role_id = marker->role_id,
+                                .name_id = marker->name_id,
+                                .lead = 1};
+    } else if (marker->role_id == stray->role_id && marker->name_id == stray->name_id) {
+        stray->lead = marker->origin == stray->origin ? stray->lead + 1 : stray->lead - 1;
+        stray->origin = stray->lead > 0 ? stray->origin : ORIGIN_NONE;
     }
 }
 

@@ -285,8 +285,9 @@ static void describe_refusal(const struct henge_transfers *transfers,
     const char *reason = has_gone_back(transfers)
                              ? "it has gone back in time, as after the restore of a snapshot"
                              : reasons[transfers->admission.ruling];
+    const bool is_stray = transfers->admission.refused_by != ORIGIN_NONE;
     char stores[96];
-    if (transfers->admission.refused_by != ORIGIN_NONE) {
+    if (is_stray) {
         (void)snprintf(stores, sizeof(stores),
                        "it belongs to the store %" PRIx64 ", and the cluster to the store %" PRIx64,
                        transfers->creation.origin, transfers->admission.refused_by);
@@ -296,8 +297,10 @@ static void describe_refusal(const struct henge_transfers *transfers,
                     "the disk of %s is refused, because %s; its keys could undo deletions. Nothing "
                     "has been deleted",
                     transfers->env->config->name, reason);
-    CONDITION_REMEDY(state, "restart the member with an empty disk; or, to merge its keys anyway, "
-                            "start it once as restored, in the way that the application provides");
+    CONDITION_REMEDY(state,
+                     "%srestart the member with an empty disk; or, to merge its keys anyway, start "
+                     "it once as restored, in the way that the application provides",
+                     is_stray ? "if the cluster's store has your data, " : "");
 }
 
 void report_refusal(const struct henge_transfers *transfers) {

@@ -305,6 +305,48 @@ Test(creation, so_is_one_whose_cluster_had_the_same_names) {
     expect_refused_as_stray(3);
 }
 
+static void count_dropped_servers(void *count, enum henge_log_level level, const char *line) {
+    (void)level;
+    *(int *)count += strstr(line, "the saved list is that of another store") != NULL;
+}
+
+/* The others save the stray's record in place of that of the member with its name. */
+Test(creation, members_that_have_seen_a_stray_do_not_take_themselves_for_strays) {
+    enum { SERVERS = 7 };
+    static int dropped;
+    static const struct henge_log log = {.size_bytes = sizeof(log),
+                                         .context = &dropped,
+                                         .level = HENGE_LOG_INFO,
+                                         .write = count_dropped_servers};
+    form(SERVERS);
+    run(30 * SECOND);
+    for (int i = 0; i < SERVERS; i++) {
+        stores_stop(i);
+    }
+    stores_copy_files(0, "", "old-");
+    for (int i = 0; i < SERVERS; i++) {
+        stores_wipe(i);
+    }
+    set_removal_delay(LONG_DELAY);
+    stores_initializes[0] = true;
+    form(SERVERS);
+    run(30 * SECOND);
+    stores_stop(0);
+    stores_wipe(0);
+    stores_copy_files(0, "old-", "");
+    start_with_disk(0, 1);
+    run(10 * SECOND);
+    cr_assert_eq(state_of(0), HENGE_TRANSFERS_REFUSED);
+    stores_stop(0);
+    run(30 * SECOND);
+    for (int i = 1; i < SERVERS; i++) {
+        hosts[i].log = &log;
+        restart(i, i == 1 ? 2 : 1);
+        run(20 * SECOND);
+    }
+    cr_expect_eq(dropped, 0);
+}
+
 /* The rest of its cluster may be running on the other side of a partition. */
 Test(creation, a_single_member_of_another_store_makes_no_node_give_up_its_list) {
     use_no_quorums(true);
