@@ -46,7 +46,10 @@ static void release(struct epoch_entry *entry) {
 static enum henge_transfers_state state_of(const struct henge_transfers *transfers) {
     const struct ranges *owned = &transfers->holdings.owns[HENGE_RING_CURRENT];
     struct range missing;
-    if (!disk_is_admitted(&transfers->disk)) {
+    /* Only an arrival ends the discarding, and a member without ranges has none to wait for. */
+    const bool is_emptied = transfers->disk.standing == STANDING_DISCARDING &&
+                            !transfers->disk.must_delete && transfers->holdings.owned.count == 0;
+    if (!disk_is_admitted(&transfers->disk) && !is_emptied) {
         const uint64_t left_ns = transfers->admission.left_ns;
         const bool is_leaving =
             disk_is_withdrawing(&transfers->disk) &&

@@ -109,6 +109,8 @@ void disk_begin_discarding(struct own_disk *disk) {
 
 void disk_deletion_issued(struct own_disk *disk) {
     disk->must_delete = false;
+    schedule_add(disk->schedule, CHORE_PUBLISH);
+    schedule_wake(disk->schedule);
 }
 
 void disk_refuse(struct own_disk *disk, bool is_superseded) {

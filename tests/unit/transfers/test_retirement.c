@@ -62,6 +62,17 @@ Test(retirement, a_removal_alone_retires_no_disk) {
     cr_expect_eq(stores[LAST][0].discards, 0);
 }
 
+Test(retirement, a_retired_member_that_returns_without_a_weight_can_forward_requests) {
+    form(MEMBERS);
+    stores_stop(LAST);
+    run(REMOVAL);
+    hosts[LAST].config.weight = 0;
+    start_with_disk(LAST, 0);
+    run(30 * SECOND);
+    cr_expect_gt(stores[LAST][0].discards, 0);
+    cr_expect_eq(state_of(LAST), HENGE_TRANSFERS_INCOMPLETE);
+}
+
 /* Some writes are now on the dead member alone, and the members that need them never knew it. */
 Test(retirement, one_complete_copy_is_no_refill) {
     form(3);
