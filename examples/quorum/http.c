@@ -14,19 +14,20 @@
 
 enum { IDLE_TIMEOUT_S = 60, CONNECTIONS_MAX = 16384 };
 
-/* libmicrohttpd clears this much after each request. It also parses a key as a query, which takes
- * up to 16 KiB. */
+/* This limits a request's headers. libmicrohttpd clears all of it after each request. */
 enum { CONNECTION_BYTES = 20 * 1024 };
 
 enum stage { READING_HEADERS = 0, READING_BODY, SUCCEEDED, FAILED };
 
-/* One request and its response. */
+/* A connection's current request, and its response. The connection owns it, because libmicrohttpd
+ * does not report the end of every malformed request. */
 struct exchange {
     struct MHD_Connection *connection;
     enum stage stage;
     struct buffer body;
     struct operation operation;
-    char path[];
+    size_t path_size;                 /* as sent, so it may exceed what `path` holds */
+    char path[1 + KEY_BYTES_MAX + 1]; /* a slash, the key and a NUL */
 };
 
 /* --- Checking requests --- */
@@ -35,14 +36,22 @@ static const char *header(const struct exchange *exchange, const char *name) {
     return MHD_lookup_connection_value(exchange->connection, MHD_HEADER_KIND, name);
 }
 
+/* libmicrohttpd splits the request line in place, into C strings. So a NUL in the method or the path
+ * cuts that string short, and leaves a gap before the version. */
+static bool is_line_whole(const struct exchange *exchange, const char *method,
+                          const char *version) {
+    return (uintptr_t)version - (uintptr_t)method == strlen(method) + 1 + exchange->path_size + 1;
+}
+
 /* Returns NULL, or what is wrong with the request. */
-static const char *find_problem(const struct exchange *exchange, const char *method) {
-    const size_t path_size = strlen(exchange->path);
+static const char *find_problem(const struct exchange *exchange, const char *method,
+                                const char *version) {
     const char *length = header(exchange, MHD_HTTP_HEADER_CONTENT_LENGTH);
-    if (exchange->path[0] != '/' || strchr(exchange->path, ' ') != NULL) {
-        return "expected METHOD /KEY HTTP/1.x\n";
+    if (exchange->path[0] != '/' || strchr(exchange->path, ' ') != NULL ||
+        !is_line_whole(exchange, method, version)) {
+        return "expected METHOD /KEY HTTP/1.x, with no space or NUL in the key\n";
     }
-    if (path_size == 1 || path_size - 1 > KEY_BYTES_MAX) {
+    if (exchange->path_size == 1 || exchange->path_size - 1 > KEY_BYTES_MAX) {
         return "a key must have 1 to 255 bytes\n";
     }
     if (header(exchange, MHD_HTTP_HEADER_TRANSFER_ENCODING) != NULL ||
@@ -150,9 +159,9 @@ static enum MHD_Result serve(void *coordinator, struct MHD_Connection *connectio
                              const char *method, const char *version, const char *part,
                              size_t *part_size, void **state) {
     struct exchange *exchange = *state;
-    (void)connection, (void)url, (void)version;
+    (void)connection, (void)url;
     if (exchange->stage == READING_HEADERS) {
-        const char *problem = find_problem(exchange, method);
+        const char *problem = find_problem(exchange, method, version);
         exchange->stage = READING_BODY;
         return problem == NULL ? MHD_YES : respond(exchange, MHD_HTTP_BAD_REQUEST, text(problem));
     }
@@ -165,27 +174,56 @@ static enum MHD_Result serve(void *coordinator, struct MHD_Connection *connectio
                                            : respond_with_result(exchange);
 }
 
+/* libmicrohttpd would parse what follows a '?' as a query, and a key with many '&' would then leave
+ * it no memory for the body. It has no option against that, but `path` is in its input buffer. */
+static void hide_query(const char *path) {
+    char *mark = strchr(path, '?');
+    if (mark != NULL) {
+        mark[1] = '\0';
+    }
+}
+
+static void clear_exchange(struct exchange *exchange) {
+    free(exchange->operation.space.bytes);
+    free(exchange->body.bytes);
+    *exchange = (struct exchange){.connection = exchange->connection};
+}
+
 /* Only this callback sees the path before it is decoded. */
 static void *begin_exchange(void *unused, const char *path, struct MHD_Connection *connection) {
-    const struct slice sent = text(path != NULL ? path : "");
-    struct exchange *exchange = allocate(sizeof(*exchange) + sent.size + 1);
+    struct exchange *exchange =
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
     (void)unused;
-    *exchange = (struct exchange){.connection = connection};
-    memcpy(exchange->path, sent.bytes, sent.size + 1);
+    clear_exchange(exchange);
+    if (path != NULL) {
+        exchange->path_size = strlen(path);
+        memcpy(exchange->path, path, strnlen(path, sizeof(exchange->path) - 1));
+        hide_query(path);
+    }
     return exchange;
 }
 
 /* This is never called for a suspended connection, even if the client has gone. */
 static void end_exchange(void *unused, struct MHD_Connection *connection, void **state,
                          enum MHD_RequestTerminationCode reason) {
-    struct exchange *exchange = *state;
     (void)unused, (void)connection, (void)reason;
-    free(exchange->operation.space.bytes);
-    free(exchange->body.bytes);
-    free(exchange);
+    clear_exchange(*state);
 }
 
 /* --- Connections --- */
+
+static void track_connection(void *unused, struct MHD_Connection *connection, void **context,
+                             enum MHD_ConnectionNotificationCode event) {
+    (void)unused;
+    if (event == MHD_CONNECTION_NOTIFY_STARTED) {
+        struct exchange *exchange = allocate(sizeof(*exchange));
+        *exchange = (struct exchange){.connection = connection};
+        *context = exchange;
+    } else {
+        clear_exchange(*context);
+        free(*context);
+    }
+}
 
 int http_listen(const struct henge_address *address) {
     struct sockaddr_storage storage;
@@ -222,6 +260,7 @@ struct MHD_Daemon *http_start(struct coordinator *coordinator) {
     struct MHD_Daemon *http = MHD_start_daemon(
         MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL, serve, coordinator,
         MHD_OPTION_LISTEN_SOCKET, listener,
+        MHD_OPTION_NOTIFY_CONNECTION, track_connection, NULL,
         MHD_OPTION_URI_LOG_CALLBACK, begin_exchange, NULL,
         MHD_OPTION_NOTIFY_COMPLETED, end_exchange, NULL,
         MHD_OPTION_CONNECTION_LIMIT, connections_per_loop(store),

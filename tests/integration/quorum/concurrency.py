@@ -75,6 +75,47 @@ def check_keys_are_not_decoded(members):
         assert together(clients, "GET", keys.__getitem__) == [(200, key.encode()) for key in keys]
 
 
+def status_of(member, text):
+    """Sends all of it in one write. Returns None if the server only closes the connection."""
+    with socket.create_connection((member.host, PORT), PATIENCE_S) as client:
+        with contextlib.suppress(ConnectionError):
+            client.sendall(text)
+            line = client.makefile("rb").readline()
+            return int(line.split()[1]) if line else None
+
+
+def check_query_leaves_space_for_the_body(member):
+    key, value = b"?" + b"&" * 254, bytes(range(256)) * 256
+    text = b"PUT /%b HTTP/1.1\r\nContent-Length: 65536\r\nX: %b\r\n\r\n" % (key, b"x" * 8000)
+
+    def problem():
+        status = status_of(member, text + value)
+        assert status in (200, 503), status
+        return status == 503 and "no quorum"
+
+    until(problem)
+    with connections([member], 1) as client:
+        assert together(client, "GET", lambda i: key.decode()) == [(200, value)]
+
+
+def check_nul_is_rejected(member):
+    """Each of these requests would reach the key `a` if the NUL ended a string."""
+    with connections([member], 1) as client:
+        together(client, "PUT", lambda i: "a", lambda i: "kept")
+        for start in (b"DELETE /a\0b", b"DELETE /a\0", b"DELETE /a\0?b", b"DELETE /a\0 b",
+                      b"DELETE\0b /a", b"GET /a\0b", b"PUT /a\0b"):
+            text = start + b" HTTP/1.1\r\nContent-Length: 0\r\n\r\n"
+            assert status_of(member, text) == 400, text
+        assert together(client, "GET", lambda i: "a") == [(200, b"kept")]
+
+
+def check_malformed_requests_are_freed(member):
+    """In a sanitized build, a leak changes the member's exit code."""
+    for text in (b"GET  HTTP/1.1", b"GET /?" + b"a=1&" * 2000 + b" HTTP/1.1",
+                 b"GET /a HTTP/1.1\r\nCookie: " + b"a=b; " * 400):
+        assert status_of(member, text + b"\r\n\r\n") in (400, 431, None), text
+
+
 def check_pipeline(member):
     def problem():
         with socket.create_connection((member.host, PORT), PATIENCE_S) as client:
@@ -139,6 +180,9 @@ def main():
     settle(members)
     check_many_connections(members)
     check_keys_are_not_decoded(members)
+    check_query_leaves_space_for_the_body(members[0])
+    check_nul_is_rejected(members[0])
+    check_malformed_requests_are_freed(members[0])
     check_pipeline(members[0])
     if HANGS:
         check_hung_disks(members)
