@@ -157,6 +157,15 @@ def test_failures_are_explained():
     assert "6 members should be alive, but n0 sees 3" in output, output
 
 
+def test_a_client_in_the_background(code):
+    """It exits only after its shell has, and after the scenario."""
+    client = (f"exec 3<&0; (cat <&3; while kill -0 $$; do sleep 0.1; done; exit {code}) & "
+              "(while kill -0 $$; do sleep 0.1; done) &")
+    output, report = run("", "--engine", HENGED, "--client", client, code=1 if code else 0,
+                         preamble="nodes 2\nrouters 0\nduration 1\n")
+    assert report["client"]["exit_code"] == code, output
+
+
 def test_the_checker(defect, verdict):
     """The client runs until it has found the defect, or else for the length of the scenario."""
     output, report = run("duration 2m" if verdict else "duration 3",
@@ -171,6 +180,7 @@ def main():
              (test_a_router_is_cut_from_the_servers,), (test_refusals,),
              (test_the_documented_scenario_is_accepted,),
              (test_no_process_survives, signal.SIGKILL), (test_no_process_survives, signal.SIGTERM),
+             (test_a_client_in_the_background, 0), (test_a_client_in_the_background, 3),
              (test_the_checker, "loses", "expected 'value.*, but got nothing"),
              (test_the_checker, "revives", "expected nothing, but got 'value"),
              (test_the_checker, "is-stale", "expected 'value.*, but got 'value"),

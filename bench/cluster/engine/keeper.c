@@ -91,23 +91,24 @@ static pid_t shell_start(const char *text) {
     return child;
 }
 
-/* Returns false once the command is over. One that succeeds may have left a daemon running. */
-static bool reap(pid_t shell, int *code_out) {
+/* Returns false once the command is over. A shell that succeeds may leave processes in the
+ * background. The keeper inherits them, and the first failure among them is the command's. */
+static bool reap(int *code_out) {
     int status;
     pid_t pid;
     while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
-        *code_out = pid == shell ? exit_code_of(status) : *code_out;
+        *code_out = *code_out == 0 ? exit_code_of(status) : *code_out;
     }
     return pid == 0 && *code_out == 0;
 }
 
 /* Returns the exit code, when the command is over or has to be killed. */
-static int supervise(long self, pid_t shell, int signals) {
+static int supervise(long self, int signals) {
     struct pollfd sources[] = {{SOCKET_FILENO, POLLIN, 0}, {signals, POLLIN, 0}};
     struct signalfd_siginfo received;
     uint8_t number;
     int code = 0;
-    while (reap(shell, &code)) {
+    while (reap(&code)) {
         if (poll(sources, 2, -1) < 0) {
             continue;
         }
@@ -144,7 +145,7 @@ void keeper_main(int count, char **arguments) {
         perror("cannot start the command");
         _exit(EXIT_CANNOT_RUN);
     }
-    const int code = supervise(self, shell, signals);
+    const int code = supervise(self, signals);
     /* Orphans become the keeper's children, so this ends only when no descendant is left. */
     while (signal_descendants(self, SIGKILL) > 0) {
         (void)waitpid(-1, NULL, 0);

@@ -14,7 +14,7 @@
 struct keeper {
     pid_t pid; /* 0: not running */
     int socket;
-    int exit_code; /* of the latest command, as a shell reports it */
+    int exit_code; /* of the latest command's shell, or of the first orphan that failed */
     double cpu_s;  /* of all commands that have ended, and their descendants */
 };
 
