@@ -36,8 +36,8 @@ static const char *header(const struct exchange *exchange, const char *name) {
     return MHD_lookup_connection_value(exchange->connection, MHD_HEADER_KIND, name);
 }
 
-/* libmicrohttpd splits the request line in place, into C strings. So a NUL in the method or the path
- * cuts that string short, and leaves a gap before the version. */
+/* libmicrohttpd splits the request line in place, into C strings. So a NUL in the method or the
+ * path cuts that string short, and leaves a gap before the version. */
 static bool is_line_whole(const struct exchange *exchange, const char *method,
                           const char *version) {
     return (uintptr_t)version - (uintptr_t)method == strlen(method) + 1 + exchange->path_size + 1;
