@@ -67,8 +67,11 @@ static bool is_quiet(const struct uring_loop *loop) {
             (IORING_SQ_TASKRUN | IORING_SQ_CQ_OVERFLOW)) == 0;
 }
 
+/* Unless its work is deferred, the kernel may have posted the completion already. */
 bool uring_is_quiet(struct transport *transport) {
-    return is_quiet(uring_loop_of(transport));
+    const struct uring_loop *loop = uring_loop_of(transport);
+    return is_quiet(loop) && io_uring_smp_load_acquire(loop->ring.cq.ktail) ==
+                                 io_uring_smp_load_acquire(loop->ring.cq.khead);
 }
 
 bool uring_has_kernel_work(const struct uring_loop *loop) {
