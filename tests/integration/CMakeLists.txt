@@ -272,8 +272,11 @@ if(TARGET example_quorum)
             ARGUMENTS $<TARGET_FILE:example_quorum>)
         set_property(TEST quorum_example_loops_${loops} APPEND PROPERTY ENVIRONMENT STORE_LOOPS=${loops})
     endforeach()
+    if(TARGET example_kv_unfenced AND HENGE_SANITIZE STREQUAL "") # tests/nemesis then builds it
+        set(hangs $<TARGET_FILE:hangs>)
+    endif()
     henge_integration_test(quorum_concurrency TIER ci SCRIPT quorum/concurrency.py
-        ARGUMENTS $<TARGET_FILE:example_quorum> $<$<TARGET_EXISTS:hangs>:$<TARGET_FILE:hangs>>)
+        ARGUMENTS $<TARGET_FILE:example_quorum> ${hangs})
     henge_waits(40 quorum_example)
     henge_waits(15 quorum_concurrency)
     henge_integration_test(bench_engine TIER ci SANITIZED long SCRIPT bench_engine.py
