@@ -26,6 +26,7 @@ void admission_doubt(struct henge_transfers *transfers) {
     admission_restart_round(transfers);
     if (disk_doubt(&transfers->disk, &holdings->complete, &holdings->owns[HENGE_RING_CURRENT])) {
         transfers->admission.ruling = FINDING_NONE;
+        transfers->admission.was_away = true;
     } else if (transfers->disk.standing == STANDING_DISCARDING) {
         fetches_cancel_all(transfers);
     }
@@ -148,6 +149,15 @@ static bool is_disowned(const struct henge_transfers *transfers) {
     return false;
 }
 
+/* A joiner can take writes on a minority's side before the majority has heard of it. The owners
+ * then collect tombstones without waiting for it. An ordinary restart is no such case once a range
+ * has arrived, since its sources have seen the joiner. */
+static bool may_have_been_unknown(const struct henge_transfers *transfers) {
+    const struct own_disk *disk = &transfers->disk;
+    return disk->standing == STANDING_CHECKING && (disk->is_new || transfers->admission.was_away) &&
+           !ballot_is_voter(transfers, transfers->self) && !disk->is_restored;
+}
+
 static void decide_admission(struct henge_transfers *transfers, const struct ballot *ballot) {
     struct own_disk *disk = &transfers->disk;
     const enum finding ruling = transfers->admission.ruling;
@@ -160,7 +170,8 @@ static void decide_admission(struct henge_transfers *transfers, const struct bal
     /* A disk that has never been an owner has only copies, so no operator has to decide, unless
      * they are another store's. */
     if ((ruling == FINDING_RETIRED && !MUTANT(RETIRED_DISK_READMITTED)) ||
-        (is_forgotten && !disk->was_owner && transfers->roster.foreign_origin == ORIGIN_NONE)) {
+        ((is_forgotten || (ruling < FINDING_ROLLED_BACK && may_have_been_unknown(transfers))) &&
+         !disk->was_owner && transfers->roster.foreign_origin == ORIGIN_NONE)) {
         discard(transfers);
     } else if (ruling == FINDING_EVICTED || ruling == FINDING_SUPERSEDED || is_forgotten) {
         transfers->admission.refused_by =

@@ -113,6 +113,7 @@ struct disk_check {
     uint64_t majority_ns; /* since when the store has had a majority in this round */
     uint64_t left_ns;     /* after a refusal: when the node began to leave; 0: it has not */
     uint64_t refused_by;  /* the origin of the other store that has refused the disk, or 0 */
+    bool was_away;        /* this process has been absent, or has lacked a majority */
 };
 
 /* disk_counter.c */

@@ -73,6 +73,23 @@ Test(retirement, a_retired_member_that_returns_without_a_weight_can_forward_requ
     cr_expect_eq(state_of(LAST), HENGE_TRANSFERS_INCOMPLETE);
 }
 
+/* It may have a failed write to a key that the majority has since deleted and collected. */
+Test(retirement, a_joiner_that_has_lacked_a_majority_starts_again_with_an_empty_disk) {
+    set_removal_delay(LONG_DELAY);
+    form(MEMBERS);
+    start_empty(MEMBERS, 0);
+    stores[MEMBERS][0].is_stuck = true;
+    run(5 * SECOND);
+    hosts[MEMBERS].is_cut_off = true;
+    run(8 * SECOND);
+    cr_assert_eq(state_of(MEMBERS), HENGE_TRANSFERS_CHECKING);
+    cr_expect_eq(stores[MEMBERS][0].discards, 0);
+    hosts[MEMBERS].is_cut_off = stores[MEMBERS][0].is_stuck = false;
+    run(40 * SECOND);
+    cr_expect_eq(stores[MEMBERS][0].discards, 1);
+    cr_expect_eq(state_of(MEMBERS), HENGE_TRANSFERS_COMPLETE);
+}
+
 /* Some writes are now on the dead member alone, and the members that need them never knew it. */
 Test(retirement, one_complete_copy_is_no_refill) {
     form(3);
