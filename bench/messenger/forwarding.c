@@ -101,6 +101,7 @@ static void run(size_t load, enum carrier carrier, size_t round) {
     (void)alarm(RUN_SECONDS_MAX);
     memset(board->tallies, 0, sizeof(board->tallies));
     board->carrier = carrier;
+    board->calls = carrier == CARRIER_SOCKETS ? &socket_calls : &messenger_calls;
     board->threads = loads[load].threads;
     board->in_flight = loads[load].in_flight;
     board->phase = PHASE_WARMING;

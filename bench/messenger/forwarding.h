@@ -38,6 +38,7 @@ struct board {
     pthread_barrier_t barrier;
     char seeds[CARRIERS][HENGE_ADDRESS_TEXT_BYTES];
     enum carrier carrier;
+    const struct channel_calls *calls; /* the carrier's */
     uint32_t threads;
     uint32_t in_flight;
     _Atomic enum phase phase;

@@ -89,8 +89,7 @@ static void event_loop(struct worker *worker, const struct channel_calls *calls,
 
 static void *work(void *argument) {
     struct worker *worker = argument;
-    const struct channel_calls *calls =
-        worker->board->carrier == CARRIER_SOCKETS ? &socket_calls : &messenger_calls;
+    const struct channel_calls *calls = worker->board->calls;
     struct henge_reader *reader;
     require(henge_reader_create(worker->node, "worker", &reader) == HENGE_OK,
             "cannot create a reader");

@@ -67,9 +67,7 @@ bool congestion_acked(struct detector *detector, const struct incoming *ack) {
     const uint32_t sequence = ack->message->sequence;
     const uint32_t round_trip_us = sent_times_round_trip_us(
         &detector->sent_times, detector->sequence, sequence, ack->received_ns);
-    /* A round trip measures the link only if both of its ends were running. */
-    const bool spans_pause = ack->message->was_paused || own_has_just_resumed(detector);
-    if (ack->source->stream != 0 || round_trip_us == 0 || spans_pause ||
+    if (ack->source->stream != 0 || round_trip_us == 0 ||
         !detector->settings.profile->has_rtt_timeouts) {
         return false;
     }

@@ -226,7 +226,9 @@ static void receive_ack(struct detector *detector, struct incoming *incoming) {
     }
     if (is_own && incoming->peer != NULL) {
         datagram_path_acked(detector, incoming);
-        if (congestion_acked(detector, incoming)) {
+        /* A round trip measures the link only if both of its ends were running. */
+        const bool spans_pause = ack->was_paused || own_has_just_resumed(detector);
+        if (!spans_pause && congestion_acked(detector, incoming)) {
             const uint32_t slot = peers_slot(&detector->peers, incoming->peer);
             const uint32_t budget = path_budget_index(detector, slot);
             const struct detector_report report = {

@@ -129,7 +129,7 @@ void owners_heard(struct owners *owners, uint64_t sender) {
 
 void owners_receive(struct owners *owners, struct incoming_message *incoming) {
     stray_step(owners);
-    repair_receive(owners, incoming);
+    repair_receive(owners, incoming, stray_hides_list(owners, incoming->header.source_name_hash));
 }
 
 void owners_answered(struct owners *owners, const struct identity_answer *answer) {

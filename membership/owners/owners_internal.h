@@ -82,7 +82,8 @@ struct owners {
 
 void repair_step(struct owners *owners);
 uint64_t repair_deadline(const struct owners *owners);
-void repair_receive(struct owners *owners, struct incoming_message *incoming);
+/* With `hides_list` (stray.h), a request gets no answer. */
+void repair_receive(struct owners *owners, struct incoming_message *incoming, bool hides_list);
 void repair_compared(struct owners *owners, uint32_t slot, const struct compared *compared);
 /* Returns to the shortest interval. */
 void repair_hurry(struct owners *owners);

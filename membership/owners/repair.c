@@ -9,7 +9,6 @@
 #include "membership/owners/list_merge.h"
 #include "membership/owners/list_pages.h"
 #include "membership/owners/owners_internal.h"
-#include "membership/owners/stray.h"
 #include "membership/owners/vote_release.h"
 #include "membership/owners/versions.h"
 #include "membership/state/dead_owners.h"
@@ -152,9 +151,6 @@ static void note_rank(struct owners *owners, enum list_rank rank) {
 static void receive_request(struct owners *owners, const struct incoming_message *incoming,
                             const struct wire_owners *request) {
     struct node_state *state = owners->state;
-    if (stray_hides_list(owners, incoming->header.source_name_hash)) {
-        return;
-    }
     const struct list_summary own = summarize(owners), *peer = &request->summary;
     const enum side side = own_side_stated(&owners->side);
     const struct wire_owners page = {.summary = own,
@@ -249,7 +245,7 @@ static void receive_replacements(struct owners *owners, struct incoming_message 
     }
 }
 
-void repair_receive(struct owners *owners, struct incoming_message *incoming) {
+void repair_receive(struct owners *owners, struct incoming_message *incoming, bool hides_list) {
     struct node_state *state = owners->state;
     struct wire_owners message;
     struct fetched_list fetched;
@@ -261,7 +257,9 @@ void repair_receive(struct owners *owners, struct incoming_message *incoming) {
         return;
     }
     if (message.kind == OWNERS_REQUEST) {
-        receive_request(owners, incoming, &message);
+        if (!hides_list) {
+            receive_request(owners, incoming, &message);
+        }
     } else if (message.kind == OWNERS_REPLACEMENTS) {
         receive_replacements(owners, incoming);
     } else if (message.kind == OWNERS_PAGE &&
