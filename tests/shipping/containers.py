@@ -137,7 +137,7 @@ def check_cluster(path, containers, prefix, size):
     if "HENGE_TOPOLOGY_STORE" in first.environment:
         first.await_success("henge", "wait", "--settled", "--timeout", "10")
     until(lambda: get(first.host, 7980, "/")[0] != 200 and "no status page")
-    for name, command in re.findall(r"(?m)^# .* exec (\S+) (?:-- )?(.*)", path.read_text()):
+    for name, command in re.findall(r"(?m)^# .* exec (\S+) (?:-- )?([^;\n]*)", path.read_text()):
         if command != "henge init":  # kubernetes_apply has run that
             containers[name].await_success(*command.split())
     if path.parent == DEPLOY:
