@@ -15,21 +15,22 @@ static enum lateness judge(struct timed_answer answer, bool has_proved_thin) {
 }
 
 /* An answer during a check, which says nothing about whether the zone loses pings. */
-static enum lateness check(uint16_t peer, uint32_t ms) {
+static enum lateness check(uint32_t peer, uint32_t ms) {
     zone_delay_doubted(&delay, now.now_ns);
-    return judge((struct timed_answer){.round_trip_us = ms * 1000, .peer = peer}, false);
+    return judge((struct timed_answer){.round_trip_us = ms * 1000, .peer = (uint16_t)peer}, false);
 }
 
-static enum lateness probe(uint16_t peer, uint32_t ms) {
+static enum lateness probe(uint32_t peer, uint32_t ms) {
     now.now_ns += now.period_ns;
     zone_delay_probed(&delay);
-    return judge(
-        (struct timed_answer){.round_trip_us = ms * 1000, .peer = peer, .is_first_try = true},
-        false);
+    return judge((struct timed_answer){.round_trip_us = ms * 1000,
+                                       .peer = (uint16_t)peer,
+                                       .is_first_try = true},
+                 false);
 }
 
 static void confirm_baseline(void) {
-    for (uint16_t peer = 1; peer <= LOSSLESS_PROBES; peer++) {
+    for (uint32_t peer = 1; peer <= LOSSLESS_PROBES; peer++) {
         cr_assert_eq(probe(peer, NEAR_MS), ANSWER_TIMELY);
     }
     cr_assert_eq(delay.baseline, BASELINE_CONFIRMED);
@@ -37,7 +38,7 @@ static void confirm_baseline(void) {
 
 Test(zone_delay, a_queue_needs_a_lead_and_has_the_smaller_of_the_last_two_delays) {
     confirm_baseline();
-    for (uint16_t peer = 1; peer < LATE_LEAD; peer++) {
+    for (uint32_t peer = 1; peer < LATE_LEAD; peer++) {
         cr_assert_eq(check(peer, QUEUED_MS), ANSWER_LATE);
     }
     cr_assert_eq(check(LATE_LEAD, 5 * QUEUED_MS), ANSWER_QUEUED);
@@ -96,7 +97,7 @@ Test(zone_delay, the_first_delay_is_usual_unless_a_check_fails_before_it_is_conf
 Test(zone_delay, a_zone_recovers_once_after_it_has_answered_without_loss_for_a_while) {
     confirm_baseline();
     zone_delay_check_lossy(&delay, now.now_ns);
-    for (uint16_t peer = 1; peer < CALM_PERIODS / 2; peer++) {
+    for (uint32_t peer = 1; peer < CALM_PERIODS / 2; peer++) {
         (void)probe(peer, NEAR_MS);
         cr_assert_not(zone_delay_take_recovery(&delay, now));
     }
