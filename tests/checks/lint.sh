@@ -21,14 +21,14 @@ echo 'import os' >tests/unused.py
 cp tests/untyped.py tools/
 printf '[package]\nname = "planted"\nversion = "0.0.0"\n' >crate/Cargo.toml
 echo 'pub fn same(x: u8) -> bool { x == x }' >crate/src/lib.rs
-touch tools/new.lua
+touch tools/new.ts
 echo 'const twice = 1;' | tee tools/one.js >tools/two.js
 printf 'package main\nimport "fmt"\nfunc main() { fmt.Printf("%%d") }\n' >tools/new.go
 rm tools/old.py
 expect 1 "" "$top/tools/dev/checks/lint" .
 for finding in "tests/no_extension line 2" "tests/unused.py:1:1: F401" "tools/untyped.py:1: error" \
     "clippy::eq_op" "gofmt has findings" "go vet has findings" "node has findings" \
-    "tools/new.lua: no linter" "tools/old.py no longer exists"; do
+    "tools/new.ts: no linter" "tools/old.py no longer exists"; do
     [[ $said == *"$finding"* ]] || fail "not reported: $finding"
 done
 finish
