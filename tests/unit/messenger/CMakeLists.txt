@@ -5,7 +5,12 @@ henge_unit_test(test_messenger TIER quick
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
     LINK messenger)
 henge_unit_test(test_messenger_connections TIER quick
-    SOURCES messenger_world.c test_all_pairs.c test_connections.c test_limits.c
+    SOURCES messenger_world.c test_connections.c test_limits.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
     LINK messenger)
 henge_waits(50 test_messenger_connections)
+# Its 128 threads make 8,192 handshakes. Next to tests with many processes, they would get too little
+# of the CPUs.
+henge_unit_test(test_messenger_all_pairs TIER ci SERIAL
+    SOURCES test_all_pairs.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
+    LINK messenger)

@@ -1,8 +1,7 @@
 /* Two members with 64 threads each, and one messenger per thread. All threads start together, and
  * each sends requests to every thread of the other member, which makes 8,192 connections. */
+#include "henge/messenger.h"
 #include "tests/support/nodes.h"
-#include "tests/support/tier.h"
-#include "tests/unit/messenger/messenger_world.h"
 #include <criterion/criterion.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -13,7 +12,8 @@
 enum {
     MEMBERS = 2,
     THREADS = 64,
-    REQUESTS = 4, /* per pair of threads */
+    REQUESTS = 4,        /* per pair of threads */
+    TIMEOUT_MS = 600000, /* ends a test that hangs */
     /* Both ends of each connection are in this process. */
     DESCRIPTORS = MEMBERS * THREADS * (2 * THREADS + 3) + 256
 };
@@ -49,7 +49,7 @@ static void send_all(struct worker *worker, struct henge_messenger *messenger) {
                                               .service = note.to,
                                               .payload = &note,
                                               .payload_bytes = sizeof(note),
-                                              .timeout_ms = NODES_WAIT_MS};
+                                              .timeout_ms = TIMEOUT_MS};
         const enum henge_status status = henge_request(messenger, &message, NULL);
         check(worker, status);
         in_flight -= status != HENGE_OK;
@@ -127,7 +127,7 @@ static void run(struct henge_node *const nodes[MEMBERS], const char *const names
     }
 }
 
-Test(messenger_all_pairs, of_64_threads_exchange_requests, .timeout = WORLD_CASE_S, TIER_CI) {
+Test(messenger_all_pairs, of_64_threads_exchange_requests) {
     static const char *const names[MEMBERS] = {"left", "right"};
     struct henge_runtime *runtimes[MEMBERS];
     struct henge_node *nodes[MEMBERS] = {NULL};
