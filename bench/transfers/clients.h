@@ -1,0 +1,28 @@
+/* bench/transfers/clients.h - quorum reads and writes, by the rules under "Quorums" in
+ * docs/storage-engines.md. The clients know every acknowledged write, and a read that could miss
+ * one ends the program. A request takes no time. One thread. */
+#ifndef BENCH_TRANSFERS_CLIENTS_H
+#define BENCH_TRANSFERS_CLIENTS_H
+
+#include "base/random.h"
+#include "bench/transfers/cluster.h"
+
+struct clients {
+    uint32_t members, keys;
+    struct random random;
+    uint32_t *acknowledged; /* the last version of each key */
+    uint32_t last_version;
+    uint64_t reads; /* that reached a quorum */
+};
+
+struct clients clients_of(const struct cluster_shape *shape);
+void clients_deinit(struct clients *clients);
+
+/* Reads and writes some random keys through random members. These requests may fail. */
+void clients_tick(struct clients *clients);
+/* Reads and then writes every key. None of these requests may fail. */
+void clients_check_all(struct clients *clients);
+/* Whether the tombstone of any key could be dropped, which is when all data has stopped moving. */
+bool clients_find_all_settled(const struct clients *clients);
+
+#endif

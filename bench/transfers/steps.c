@@ -1,0 +1,192 @@
+/* bench/transfers/steps.c - see steps.h. */
+#include "bench/transfers/steps.h"
+#include "base/min_max.h"
+#include "bench/transfers/clients.h"
+#include "bench/transfers/require.h"
+#include <time.h>
+
+enum {
+    CHECK_MS = 1000,
+    RESTART_MS = 2000,
+    REPLACEMENT_MS = 30000,
+    QUIET_MS = 20000, /* for the last updates to spread */
+    IDLE_MS = 60000,
+    LIMIT_MS = 900000,
+    MEMBERS_PER_RACK_MEMBER = 50,
+    RESTARTED = 4,
+    FIRST_IN_RACK = 5
+};
+
+struct run {
+    const struct cluster_shape *shape;
+    struct clients clients;
+    enum step step;
+};
+
+static bool has_store(const struct run *run) {
+    return run->shape->keys > 0;
+}
+
+static void wait_ms(struct run *run, uint32_t ms) {
+    for (uint32_t waited = 0; waited < ms; waited += CLUSTER_TICK_MS) {
+        cluster_tick();
+        clients_tick(&run->clients);
+    }
+}
+
+static void wait_until(struct run *run, bool (*holds)(const struct run *), const char *condition) {
+    for (uint32_t waited = 0; waited < LIMIT_MS; waited += CHECK_MS) {
+        wait_ms(run, CHECK_MS);
+        if (holds(run)) {
+            return;
+        }
+    }
+    fail("%s: the cluster is not %s after %d s", step_name(run->step), condition, LIMIT_MS / 1000);
+}
+
+/* --- Procedures --- */
+
+static bool has_met(const struct run *run) {
+    const struct henge_view *view;
+    struct henge_reader *reader = cluster_member(0)->reader;
+    henge_reader_begin(reader, &view);
+    const size_t count = henge_members_count(view);
+    henge_reader_end(reader);
+    return count == run->shape->members;
+}
+
+static void create(struct run *run) {
+    for (uint32_t i = 0; i < run->shape->members; i++) {
+        cluster_start(i);
+    }
+    wait_until(run, has_met, "formed");
+    if (has_store(run)) {
+        REQUIRE_OK(henge_transfers_initialize(cluster_member(0)->engine.transfers));
+    }
+}
+
+static void restart(struct run *run) {
+    cluster_stop(RESTARTED);
+    wait_ms(run, RESTART_MS);
+    cluster_start(RESTARTED);
+}
+
+static void join(struct run *run) {
+    cluster_start(run->shape->members);
+}
+
+static bool is_drained(const struct run *run) {
+    (void)run;
+    return cluster_member(RESTARTED)->engine.is_drained;
+}
+
+static void drain(struct run *run) {
+    struct henge_node *node = cluster_member(RESTARTED)->node;
+    REQUIRE_OK(henge_node_set_ring_state(node, HENGE_RING_DRAINING));
+    if (has_store(run)) {
+        wait_until(run, is_drained, "drained");
+    } else {
+        wait_ms(run, QUIET_MS);
+    }
+    const enum henge_status status = henge_node_leave(node, 0);
+    require_ok(status == HENGE_TIMEOUT ? HENGE_OK : status, "henge_node_leave");
+    wait_ms(run, CHECK_MS);
+    cluster_stop(RESTARTED);
+}
+
+uint32_t steps_rack_size(uint32_t members) {
+    return max_of(members / MEMBERS_PER_RACK_MEMBER, 2U);
+}
+
+/* Its machines fail together, and new ones take their names. */
+static void replace_rack(struct run *run) {
+    const uint32_t end = FIRST_IN_RACK + steps_rack_size(run->shape->members) * CLUSTER_ZONES;
+    for (uint32_t i = FIRST_IN_RACK; i < end; i += CLUSTER_ZONES) {
+        cluster_stop(i);
+        cluster_erase(i);
+    }
+    wait_ms(run, REPLACEMENT_MS);
+    for (uint32_t i = FIRST_IN_RACK; i < end; i += CLUSTER_ZONES) {
+        cluster_start(i);
+    }
+}
+
+static const struct {
+    const char *name;
+    void (*begin)(struct run *run);
+} steps[STEPS] = {[STEP_CREATION] = {"creation", create},
+                  [STEP_RESTART] = {"restart", restart},
+                  [STEP_JOIN] = {"join", join},
+                  [STEP_DRAIN] = {"drain", drain},
+                  [STEP_RACK] = {"rack", replace_rack}};
+
+const char *step_name(enum step step) {
+    return steps[step].name;
+}
+
+/* --- Measuring --- */
+
+static bool is_stable(const struct run *run) {
+    (void)run;
+    return cluster_is_stable();
+}
+
+static bool is_settled(const struct run *run) {
+    return clients_find_all_settled(&run->clients);
+}
+
+static double seconds_since(struct usage start) {
+    return (double)(cluster_usage().ms - start.ms) / 1000;
+}
+
+/* Returns the gross cost, and how long it took to measure. */
+static struct step_cost measure(struct run *run, double *seconds_out) {
+    const struct usage start = cluster_usage();
+    const clock_t cpu = clock();
+    struct step_cost cost;
+    steps[run->step].begin(run);
+    wait_until(run, is_stable, "stable");
+    cost.stable_s = seconds_since(start);
+    wait_until(run, is_settled, "settled");
+    cost.settled_s = seconds_since(start);
+    wait_ms(run, QUIET_MS);
+    clients_check_all(&run->clients);
+    const struct usage end = cluster_usage();
+    cost.fetches = (double)(end.fetches - start.fetches);
+    cost.sent_bytes = (double)(end.sent_bytes - start.sent_bytes);
+    cost.written_bytes = (double)(end.written_bytes - start.written_bytes);
+    cost.cpu_s = (double)(clock() - cpu) / CLOCKS_PER_SEC;
+    *seconds_out = seconds_since(start);
+    return cost;
+}
+
+static void measure_idle(struct run *run, struct costs *costs) {
+    const struct usage start = cluster_usage();
+    wait_ms(run, IDLE_MS);
+    const struct usage end = cluster_usage();
+    costs->idle_sent_bytes = (double)(end.sent_bytes - start.sent_bytes) / seconds_since(start);
+    costs->idle_written_bytes =
+        (double)(end.written_bytes - start.written_bytes) / seconds_since(start);
+}
+
+struct costs steps_run(const struct cluster_shape *shape) {
+    struct run run = {.shape = shape, .clients = clients_of(shape)};
+    struct costs costs;
+    cluster_create(shape);
+    for (run.step = 0; run.step < STEPS; run.step++) {
+        double seconds;
+        struct step_cost *cost = &costs.of[run.step];
+        *cost = measure(&run, &seconds);
+        if (run.step == STEP_CREATION) {
+            measure_idle(&run, &costs);
+        }
+        cost->sent_bytes -= costs.idle_sent_bytes * seconds;
+        cost->written_bytes -= costs.idle_written_bytes * seconds;
+        fprintf(stderr, "%s %s a store: done in %.1f s of CPU time\n", step_name(run.step),
+                has_store(&run) ? "with" : "without", cost->cpu_s);
+    }
+    costs.reads = run.clients.reads;
+    cluster_destroy();
+    clients_deinit(&run.clients);
+    return costs;
+}
