@@ -153,6 +153,9 @@ enum mutant {
     MUTANT_COUNTER_SENT_UNSYNCED,
     MUTANT_PROVISIONAL_RANGE_KEPT,
     MUTANT_UNPOLLED_RINGS_IGNORED,
+    MUTANT_ANY_DISK_IS_BLANK,
+    MUTANT_DRAIN_TRUSTS_ANY_FILE,
+    MUTANT_COMPLETE_BEFORE_SAVE,
     /* What a store requires of its data_dir; tests/unit/transfers/test_directories.c. */
     MUTANT_DATA_DIR_OPTIONAL,
     MUTANT_DIRECTORY_SHARED,

@@ -4,11 +4,24 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "core/node/gossip_drivers.h"
+#include "core/node/rings/ring_policy.h"
 #include "membership/state/owner_list.h"
+#include "membership/state/record_marks.h"
 
 #define PAUSE_MAX_NS (500 * NS_PER_MS)
 
 /* The membership's callbacks. */
+
+/* Returns whether a member with a store has become ACTIVE in a ring that consists of joiners. */
+static bool activates_founder(const struct gossip_node *node, const struct member_change *change,
+                              const struct record *record) {
+    return node->rings.has_only_joiners && change->before_record != NULL && !change->is_new &&
+           !change->generation_changed && ring_policy_is_live(change->before_status) &&
+           ring_policy_is_live(change->status) &&
+           change->before_record->ring_state == HENGE_RING_JOINING &&
+           record->ring_state == HENGE_RING_ACTIVE &&
+           record_metadata_get(record, RECORD_STORE_KEY) != NULL;
+}
 
 static void on_change(void *context, const struct member_change *change) {
     struct gossip_node *node = context;
@@ -25,7 +38,9 @@ static void on_change(void *context, const struct member_change *change) {
     view_changes_add(&node->view_changes, change);
     ring_set_member_changed(&node->rings, change, member->record);
     publication_member_changed(&node->publication, change, node->now_ns);
-    if (node->installed == NULL) {
+    if (node->installed == NULL && activates_founder(node, change, member->record)) {
+        publication_founder_activated(&node->publication, node->now_ns);
+    } else if (node->installed == NULL) {
         publication_ring_member_changed(&node->publication, change, member->record, node->now_ns);
     }
     if (change->is_forgotten) {

@@ -203,6 +203,7 @@ static struct publication_facts facts_of(const struct gossip_node *node) {
         facts.awaits_members = membership_awaits_members(membership);
         facts.alive = table->statuses[HENGE_ALIVE];
         facts.dead = table->statuses[HENGE_DEAD];
+        facts.joining = table->joining;
     }
     return facts;
 }

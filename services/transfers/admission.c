@@ -207,6 +207,8 @@ static void decide_claim(struct henge_transfers *transfers, const struct ballot 
     if (transfers->admission.ruling == FINDING_ROLLED_BACK || ballot->has_uncovered ||
         !disk->is_covered) {
         disk_drop_claim(disk);
+    } else if (ballot_is_carried(transfers, ballot, ballot->vouched)) {
+        holdings_trust_content(&transfers->holdings);
     }
     if (has_place && ballot_is_carried(transfers, ballot, ballot->vouched)) {
         (void)for_each_piece(transfers, &disk->claim, confirm, ballot); /* or at the next poll */

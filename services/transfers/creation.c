@@ -12,12 +12,65 @@ void creation_restore(struct henge_transfers *transfers, uint64_t origin) {
     transfers->creation.origin = origin;
 }
 
+/* With quorum writes, a member serves only with a majority, and has none outside a store. */
+void creation_begin(struct henge_transfers *transfers,
+                    const struct henge_transfers_options *options) {
+    transfers->creation.is_blank = options->has_quorum_writes && !belongs_to_store(transfers) &&
+                                   (options->is_empty || MUTANT(ANY_DISK_IS_BLANK));
+}
+
 static void set_origin(struct henge_transfers *transfers, uint64_t origin) {
     transfers->creation.origin = origin;
+    transfers->creation.is_blank = false;
     roster_origin_changed(transfers);
     schedule_add(&transfers->schedule, CHORE_REPLAN);
     schedule_save(&transfers->schedule);
     schedule_wake(&transfers->schedule);
+}
+
+/* --- Blank disks --- */
+
+static bool is_ring_steady(const struct henge_transfers *transfers) {
+    return transfers->now_ns - transfers->rings.changed_ns >= transfers->settle_ns;
+}
+
+/* Returns whether the peer's marker shows that it has neither old keys nor a majority. */
+static bool seems_blank(const struct store_peer *peer) {
+    return peer_is_paired(peer) && !peer->is_suspect && peer->marker.origin == ORIGIN_NONE &&
+           peer->marker.is_covered && !peer->marker.is_restored;
+}
+
+/* A member that starts before the others owns the whole ring at first. But a blank disk has nothing
+ * to hand off, so it continues as if it had started under the current rings.
+ *
+ * - No reader may use an earlier view, or it could find a majority later and accept a write.
+ * - A crash is harmless: the file names at least what is owned, and a restarted disk is not blank.
+ * - A peer's marker may be outdated, as in a partition. That peer then has its own debts, and the
+ *   owners that have served with it name it as a holder, as they do to any member that starts
+ *   late. */
+static void forget_earlier_rings(struct henge_transfers *transfers) {
+    if (!transfers->release.is_quiesced || !holdings_forget_surplus(&transfers->holdings)) {
+        return;
+    }
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        struct store_peer *peer = transfers->peers.all[i];
+        debts_cancel(transfers, peer);
+        if (peer->holds.count > 0 && seems_blank(peer)) {
+            peer_table_clear_holds(&transfers->peers, peer);
+        }
+    }
+    peer_table_prune_holders(&transfers->peers);
+}
+
+/* Entering a store turns every further ring change into debts, and no member fetches before the
+ * ring is steady. So a founder waits for that. Any other member is needed for writes, and waits
+ * only until it has forgotten its earlier rings. */
+static bool should_stay_blank(const struct henge_transfers *transfers) {
+    const struct store_peer *self = transfers->self;
+    const bool is_founder =
+        self->state == HENGE_RING_JOINING && self->is_in_ring[HENGE_RING_CURRENT];
+    return transfers->creation.is_blank && !is_ring_steady(transfers) &&
+           (is_founder || !transfers->release.is_quiesced);
 }
 
 /* --- Creating a store --- */
@@ -63,7 +116,7 @@ static void create_if_configured(struct henge_transfers *transfers) {
     const struct founders founders = founders_of(transfers);
     const uint32_t wanted = transfers->env->config->topology_init_members;
     if (!founders.is_first || founders.has_store || founders.count < wanted ||
-        transfers->now_ns - transfers->rings.changed_ns < transfers->settle_ns) {
+        !is_ring_steady(transfers)) {
         return;
     }
     if (!henge_node_has_majority(transfers->node) && !MUTANT(STORE_CREATES_ITSELF)) {
@@ -136,6 +189,9 @@ static void yield_to(struct henge_transfers *transfers, const struct store_peer 
 }
 
 void creation_step(struct henge_transfers *transfers, bool is_requested) {
+    if (transfers->creation.is_blank) {
+        forget_earlier_rings(transfers);
+    }
     if (is_requested) {
         transfers->creation.answer = initialize(transfers);
         transfers->creation.must_answer = true;
@@ -150,10 +206,10 @@ void creation_step(struct henge_transfers *transfers, bool is_requested) {
         if (better != NULL && disk_is_admitted(&transfers->disk)) {
             yield_to(transfers, better);
         }
-    } else if (better != NULL) {
-        set_origin(transfers, better->marker.origin);
-    } else {
+    } else if (better == NULL) {
         create_if_configured(transfers);
+    } else if (!should_stay_blank(transfers)) {
+        set_origin(transfers, better->marker.origin);
     }
 }
 

@@ -186,7 +186,7 @@ void debts_take_receipt(struct henge_transfers *transfers, struct store_peer *pe
     if (ranges_overlap(&peer->debt, range)) {
         (void)ranges_remove(&peer->debt, &transfers->memory, range);
         transfers->debts.serves_all |= !ranges_overlap(&transfers->holdings.owned, range);
-        schedule_save_soon(&transfers->schedule, transfers->now_ns);
+        schedule_save_late(&transfers->schedule, transfers->now_ns);
         if (peer->offer_from != 0) { /* the last offer did not hold everything */
             peer->offer_ns = time_earlier(peer->offer_ns, transfers->now_ns + OFFER_FIRST_NS);
         }

@@ -56,6 +56,7 @@ static void set_standing(struct own_disk *disk, enum standing standing) {
         disk_drop_claim(disk);
     }
     schedule_add(disk->schedule, CHORE_PUBLISH | CHORE_REPLAN);
+    schedule_scan(disk->schedule);
     schedule_save(disk->schedule);
     schedule_wake(disk->schedule);
 }

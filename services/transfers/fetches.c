@@ -273,6 +273,26 @@ static bool has_received(const struct fetch *fetch, const struct candidate *cand
            (!fetch->had_choice || (is_shared && !fetch->was_degraded));
 }
 
+/* Returns whether the range was the last that was missing in that ring. */
+static bool completes(const struct holdings *holdings, enum henge_ring_which which,
+                      struct range range) {
+    return ranges_overlap(&holdings->owns[which], range) &&
+           ranges_include(&holdings->complete, &holdings->owns[which]);
+}
+
+/* The keys are durable, so a crash that loses an arrival only makes the range incomplete again, and
+ * the other owners can refill it: if one of them goes down first, that causes a save. But the next
+ * poll announces that a ring is complete, and other members may then stop or retire a disk. */
+static void save_arrival(struct henge_transfers *transfers, const struct plan *plan) {
+    const struct holdings *holdings = &transfers->holdings;
+    schedule_save_late(&transfers->schedule, transfers->now_ns);
+    if (transfers->disk.id != 0 && !plan->is_handoff && !MUTANT(COMPLETE_BEFORE_SAVE) &&
+        (completes(holdings, HENGE_RING_CURRENT, plan->range) ||
+         completes(holdings, HENGE_RING_NEXT, plan->range))) {
+        schedule_save(&transfers->schedule);
+    }
+}
+
 bool fetch_arrived(struct henge_transfers *transfers, struct fetch *fetch) {
     struct memory *memory = &transfers->memory;
     const struct plan *plan = &fetch->plan;
@@ -299,11 +319,7 @@ bool fetch_arrived(struct henge_transfers *transfers, struct fetch *fetch) {
         !ranges_have(&transfers->holdings.complete, plan->range)) {
         inquiries_retry_soon(transfers);
     }
-    schedule_save_soon(&transfers->schedule, transfers->now_ns);
-    if (transfers->disk.id != 0 && !plan->is_handoff &&
-        ranges_overlap(&transfers->holdings.owns[HENGE_RING_CURRENT], plan->range)) {
-        schedule_save(&transfers->schedule); /* a restart keeps the range complete from now on */
-    }
+    save_arrival(transfers, plan);
     fetch->id = 0;
     return true;
 }

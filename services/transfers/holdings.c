@@ -36,6 +36,17 @@ bool holdings_resume(struct holdings *holdings, bool is_empty, enum content cont
     return ranges_unite(&holdings->owned, holdings->memory, &holdings->stored);
 }
 
+bool holdings_forget_surplus(struct holdings *holdings) {
+    return !holdings_have_surplus(holdings) ||
+           ranges_intersect(&holdings->stored, holdings->memory, &holdings->owned);
+}
+
+void holdings_trust_content(struct holdings *holdings) {
+    if (holdings->content == CONTENT_RESTORED) {
+        holdings->content = CONTENT_KNOWN;
+    }
+}
+
 bool holdings_assume_the_worst(struct holdings *holdings) {
     if (!ranges_add(&holdings->stored, holdings->memory, RANGE_ALL)) {
         return false;

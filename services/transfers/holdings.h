@@ -16,7 +16,7 @@
 /* How far `stored` can be trusted. */
 enum content {
     CONTENT_KNOWN = 0,
-    CONTENT_RESTORED, /* it rests on the state file, which may be out of date */
+    CONTENT_RESTORED, /* it rests on the state file alone, which may be out of date */
     CONTENT_UNKNOWN   /* until the first ring: then everything counts as stored */
 };
 
@@ -44,6 +44,10 @@ void holdings_deinit(struct holdings *holdings);
 bool holdings_store(struct holdings *holdings, const struct ranges *ranges);
 /* Treats what is stored as owned, so that the first ring hands off all that it does not confirm. */
 bool holdings_resume(struct holdings *holdings, bool is_empty, enum content content);
+/* The application stores nothing in the ranges that it does not own. */
+bool holdings_forget_surplus(struct holdings *holdings);
+/* Witnesses have vouched for the state file, so it is as good for a drain as for reads. */
+void holdings_trust_content(struct holdings *holdings);
 /* The application may store any key. */
 bool holdings_assume_the_worst(struct holdings *holdings);
 

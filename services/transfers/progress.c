@@ -57,7 +57,6 @@ static bool take_members(struct henge_transfers *transfers, const struct store_c
 
 static void react(struct henge_transfers *transfers) {
     struct schedule *schedule = &transfers->schedule;
-    struct release *release = &transfers->release;
     if (schedule_has(schedule, CHORE_DOUBT_DISK)) {
         admission_doubt(transfers);
     }
@@ -75,6 +74,10 @@ static void react(struct henge_transfers *transfers) {
         fetches_check_sources(transfers);
     }
     schedule_done(schedule, CHORE_DOUBT_DISK | CHORE_DROP_COMPLETE | CHORE_ASK_NEWCOMER);
+}
+
+static void check_readers(struct henge_transfers *transfers) {
+    struct release *release = &transfers->release;
     if (!release->is_quiesced && release->view != 0 &&
         henge_node_await_readers(transfers->node, release->view, 0) == HENGE_OK) {
         release_quiesce(release);
@@ -104,6 +107,7 @@ static enum henge_status take_input(struct henge_transfers *transfers, uint32_t 
     bool has_memory = take_rings(transfers, &input, released_out);
     has_memory &= take_members(transfers, &input);
     roster_update_pending(transfers, input.has_tentative_tokens);
+    check_readers(transfers);
     if (has_memory) {
         creation_step(transfers, input.must_initialize);
     }

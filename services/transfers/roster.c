@@ -476,15 +476,20 @@ void roster_publish_majority(struct henge_transfers *transfers) {
     }
 }
 
+/* A drain ends with the loss of this disk, so it is too risky to rely on the state file alone. But
+ * witnesses may yet vouch for it: no drain ends during their check, and its end brings a scan. */
+static bool may_store_more(const struct henge_transfers *transfers) {
+    return transfers->holdings.content != CONTENT_KNOWN &&
+           transfers->disk.standing != STANDING_CHECKING && !MUTANT(DRAIN_TRUSTS_ANY_FILE);
+}
+
 bool roster_scan(struct henge_transfers *transfers, const struct henge_view *view) {
     struct henge_member self;
     struct markers own;
     if (henge_members_by_slot(view, henge_view_self(view), &self) != HENGE_OK) {
         return false;
     }
-    /* A drain ends with the loss of this disk, so it is too risky to rely on the state file
-     * alone. */
-    if (self.ring_state == HENGE_RING_DRAINING && transfers->holdings.content != CONTENT_KNOWN &&
+    if (self.ring_state == HENGE_RING_DRAINING && may_store_more(transfers) &&
         !debts_assume_the_worst(transfers)) {
         return false;
     }

@@ -59,6 +59,11 @@ static inline void schedule_save_soon(struct schedule *schedule, uint64_t now_ns
     schedule->save_ns = time_earlier(schedule->save_ns, now_ns + 2 * NS_PER_S);
 }
 
+/* For the progress of a transfer, which can go on for hours. A crash repeats those fetches. */
+static inline void schedule_save_late(struct schedule *schedule, uint64_t now_ns) {
+    schedule->save_ns = time_earlier(schedule->save_ns, now_ns + 60 * NS_PER_S);
+}
+
 static inline void schedule_saved(struct schedule *schedule) {
     schedule->save_ns = TIME_NEVER;
 }

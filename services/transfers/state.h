@@ -82,6 +82,7 @@ struct roster {
 struct creation {
     uint64_t origin; /* origin.h */
     uint64_t cause;  /* a hash of that of data_not_initialized; 0: it does not hold */
+    bool is_blank;   /* the disk began empty, and cannot have accepted a write since */
     bool must_answer;
     enum henge_status answer; /* to henge_node_initialize_transfers */
 };

@@ -17,8 +17,8 @@
  *   holders than that, the range can become complete before the remaining ones have handed off.
  * - One owner that is down or behind delays DELETE on all members, as does a join or a drain.
  * - If a store may hold any key, every owner fetches all of its ranges from it once. Besides a
- *   start without saved state, this happens when a member drains after having been restarted, and
- *   to one that has owned the whole ring for a while.
+ *   start without saved state, this happens when a member drains after a restart, unless witnesses
+ *   have vouched for its disk, and to one that could accept writes while it owned the whole ring.
  * - An eviction works even after the member has dropped out of the member list, on any node whose
  *   store is waiting for it. It spreads asynchronously, so it must be repeated if that node crashes
  *   right after the call. */
@@ -143,6 +143,7 @@ static enum henge_status state_create(struct henge_transfers *transfers,
     } else if (status == HENGE_OK && options->has_quorum_writes) {
         status = disk_counter_load(transfers);
     }
+    creation_begin(transfers, options);
     complete_begin(transfers);
     return status;
 }

@@ -206,6 +206,9 @@ void roster_update_pending(struct henge_transfers *transfers, bool has_tentative
 
 /* creation.c */
 void creation_restore(struct henge_transfers *transfers, uint64_t origin);
+/* Call this after the state file has been loaded. */
+void creation_begin(struct henge_transfers *transfers,
+                    const struct henge_transfers_options *options);
 /* Call this after a scan. `is_requested`: by henge_node_initialize_transfers. */
 void creation_step(struct henge_transfers *transfers, bool is_requested);
 /* Posts the condition, and answers that request. Call it once the state has been saved. */

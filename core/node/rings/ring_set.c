@@ -83,10 +83,15 @@ static void advance_identity(struct ring_set *set, const struct ring_source *sou
     set->installed_version = installed_version(source, content);
 }
 
+static bool is_made_of_joiners(const struct ring_content *current) {
+    return current->which == HENGE_RING_NEXT && current->points > 0;
+}
+
 void ring_set_advance(struct ring_set *set, const struct ring_source *source) {
     const struct ring_content now =
         ring_content_of(source, HENGE_RING_CURRENT, NULL, &set->live_sums);
     transition(set, REBUILD_STARTED);
+    set->has_only_joiners = is_made_of_joiners(&now);
     if (now.is_too_large) {
         transition(set, RING_TOO_LARGE);
     } else if (!has_identity(set, source, &now)) {
@@ -201,6 +206,7 @@ static bool rebuild_next(struct ring_set *set, const struct ring_source *source,
 static bool rebuild_role(struct ring_set *set, const struct ring_source *source,
                          struct role_rings *rings) {
     const struct ring_content now = ring_content_of(source, HENGE_RING_CURRENT, rings->role, NULL);
+    set->has_only_joiners |= is_made_of_joiners(&now);
     if (!try_keep(set, source, &now, rings->current)) {
         if (!build(set, source, &now, rings->version + 1, &rings->current)) {
             return false;
@@ -219,6 +225,7 @@ static bool reserve_scratch(struct ring_cache *cache, const struct ring_source *
 bool ring_set_rebuild(struct ring_set *set, const struct ring_source *source) {
     const struct ring_content now = ring_content_of(source, HENGE_RING_CURRENT, NULL, NULL);
     transition(set, REBUILD_STARTED);
+    set->has_only_joiners = is_made_of_joiners(&now);
     if (!reserve_scratch(set->cache, source) || !rebuild_current(set, source, &now) ||
         !rebuild_next(set, source, &now, set->current, &set->next, set->version)) {
         return false;

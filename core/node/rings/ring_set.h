@@ -36,6 +36,7 @@ struct ring_set {
     struct shared_ring *current, *next; /* NULL while the node has no readers */
     struct ring_roles *roles;           /* NULL: none */
     enum ring_set_state state;
+    bool has_only_joiners;      /* one of the current rings consists of JOINING members */
     struct live_sums live_sums; /* maintained only while there are no rings */
 
     /* The identity of the current ring, whether or not it was built. */

@@ -122,6 +122,11 @@ void publication_ring_member_changed(struct publication *publication,
     }
 }
 
+void publication_founder_activated(struct publication *publication, uint64_t now_ns) {
+    escalate_ring(publication, RING_BATCHING, now_ns);
+    publication->ring.activations++;
+}
+
 void publication_absence_found(struct publication *publication, uint64_t now_ns) {
     escalate_members(publication, MEMBERS_URGENT, now_ns);
 }
@@ -170,6 +175,11 @@ static uint64_t undecided_until_ns(const struct publication *publication,
         const uint64_t quiet_ns = facts->awaits_members ? publication->settings.probe_period_ns
                                                         : publication->settings.window_ns;
         until_ns = max_of(until_ns, update_ns + quiet_ns);
+    }
+    /* This is no different from late gossip, and any other change ends it. A founder that does not
+     * follow within a suspicion's time may be partitioned, or waiting for a newcomer. */
+    if (publication->ring.activations == publication->ring.changes && facts->joining > 0) {
+        until_ns = max_of(until_ns, publication->ring.last_ns + facts->suspicion_min_ns);
     }
     return until_ns;
 }
@@ -262,7 +272,7 @@ void publication_done(struct publication *publication, uint64_t now_ns, bool wit
         publication->ring.state = RING_PUBLISHED;
         publication->ring.published_ns = now_ns;
         publication->ring.death_ns = publication->ring.update_ns = TIME_NEVER;
-        publication->ring.changes = 0;
+        publication->ring.changes = publication->ring.activations = 0;
     }
 }
 
@@ -289,6 +299,7 @@ void publication_verify(const struct publication *publication) {
     ASSERT(publication->members.interval_ns >= PUBLICATION_MEMBERS_NS);
     ASSERT(publication->members.interval_max_ns >= PUBLICATION_STORM_NS);
     ASSERT(publication->ring.first_ns <= publication->ring.last_ns);
+    ASSERT(publication->ring.activations <= publication->ring.changes);
     /* A death delays only the batch that it belongs to. */
     const uint64_t death_ns = publication->ring.death_ns;
     if (death_ns != TIME_NEVER) {

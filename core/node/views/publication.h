@@ -18,6 +18,10 @@
  * - While a partition heals, any other change waits until none has followed for a probe period,
  *   or for `window` once all members are back.
  *
+ * The founders of a store give none. They own the keys while all of them are JOINING
+ * (ring_content.h), so the first that became ACTIVE would take the whole ring, and have to hand it
+ * back piece by piece. Their activations therefore wait for each other.
+ *
  * A trickle of faults could keep a batch open forever. Its length is therefore limited, to what a
  * single fault with that many changes takes to detect.
  *
@@ -76,6 +80,7 @@ struct publication {
         uint64_t death_ns;          /* the last of them that is a death, or TIME_NEVER */
         uint64_t update_ns;         /* the last one about a live member, or TIME_NEVER */
         uint32_t changes;           /* their number */
+        uint32_t activations;       /* those that have made a founder ACTIVE */
         uint64_t published_ns;
         uint64_t not_before_ns; /* after a ring has exceeded the build budget */
         uint64_t removal_ns;    /* when the next DEAD member leaves the ring, or TIME_NEVER */
@@ -91,6 +96,7 @@ struct publication_facts {
     uint64_t healing_until_ns; /* membership_healing_until */
     bool awaits_members;       /* membership_awaits_members */
     uint32_t alive, dead;      /* members */
+    uint32_t joining;          /* live members in that ring state */
 };
 
 struct publication_due {
@@ -110,6 +116,8 @@ void publication_member_changed(struct publication *publication, const struct me
 void publication_ring_member_changed(struct publication *publication,
                                      const struct member_change *change, struct record *record,
                                      uint64_t now_ns);
+/* Instead of that, if the change is that a founder has become ACTIVE. */
+void publication_founder_activated(struct publication *publication, uint64_t now_ns);
 /* This node has learned that it was absent, which needs a view even if no member has changed. */
 void publication_absence_found(struct publication *publication, uint64_t now_ns);
 /* The ring has a member that is being forgotten. */

@@ -108,6 +108,20 @@ Test(publication, while_a_partition_heals_an_arrival_waits_for_others_but_a_deat
     cr_assert_eq(deadline_ms(), 30000);
 }
 
+Test(publication, founders_wait_for_each_other_but_for_no_other_change) {
+    facts.joining = 2;
+    publication_founder_activated(&publication, 20000 * MS);
+    cr_assert_not(publication_is_ring_ordered(&publication));
+    cr_assert_eq(deadline_ms(), 23000);
+    publication_founder_activated(&publication, 21000 * MS);
+    cr_assert_eq(deadline_ms(), 24000);
+    facts.joining = 0;
+    cr_assert_eq(deadline_ms(), 20000);
+    facts.joining = 1;
+    change_ring(&join, 21500);
+    cr_assert_eq(deadline_ms(), 20000);
+}
+
 Test(publication, a_profile_without_batching_publishes_each_change) {
     settings.is_batched = false;
     init();

@@ -16,6 +16,7 @@ henge_unit_test(test_places TIER ci
     SOURCES test_places.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK transfers simulation)
 set(quorum_sources test_creation.c test_departures.c test_directories.c test_usable_copies.c
+    test_cost.c
     test_old_disks.c test_quorum_writes.c test_retirement.c test_votes.c stores.c
     ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
 henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transfers simulation)
@@ -37,6 +38,9 @@ if(HENGE_SANITIZE STREQUAL "")
     henge_mutant_test(quorum STORE_CREATES_ITSELF creation/empty_members_wait)
     henge_mutant_test(quorum STORES_MERGE_COMPLETE creation/a_second_store)
     henge_mutant_test(quorum STRAY_LIST_OFFERED creation/a_stray_disk_is_refused)
+    henge_mutant_test(quorum ANY_DISK_IS_BLANK cost/founders_with_old_keys)
+    henge_mutant_test(quorum DRAIN_TRUSTS_ANY_FILE cost/a_drain_hands_off_everything)
+    henge_mutant_test(quorum COMPLETE_BEFORE_SAVE cost/a_member_that_has_reported)
     henge_mutant_test(quorum CLAIM_UNCHECKED quorum_writes/a_displaced_member)
     henge_mutant_test(quorum RETIRED_BEFORE_REFILL retirement/a_removal_alone)
     henge_mutant_test(quorum RETIRED_DISK_READMITTED old_disks/a_retired_disk)

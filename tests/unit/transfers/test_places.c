@@ -179,11 +179,13 @@ Test(places, a_removed_member_returns_as_joining_until_it_has_its_data) {
     stores_start_all(MEMBERS);
     cut_off_until_removed(LAST);
     hosts[LAST].is_cut_off = false;
+    stores[LAST][0].is_hung = true; /* or it could have its data before h0's next ring */
     for (int waited_ms = 0; !is_in_ring(0, LAST, HENGE_RING_NEXT); waited_ms += 20) {
         cr_assert_lt(waited_ms, HOSTS_WAIT_MS);
         stores_run(20);
     }
     cr_assert_not(is_in_ring(0, LAST, HENGE_RING_CURRENT));
+    stores[LAST][0].is_hung = false;
     stores_settle();
     run_expecting(LAST, true, SECOND);
     cr_assert_eq(stores_complete_share(LAST), 1);

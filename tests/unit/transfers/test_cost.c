@@ -1,0 +1,192 @@
+/* tests/unit/transfers/test_cost.c - the fetches and the saves that a change costs. */
+#include "tests/unit/transfers/quorum_stores.h"
+#include <sys/stat.h>
+
+enum {
+    SERVERS = 10,
+    OWN_RANGES = 3 * 16,              /* of one server, on average: replicas times virtual nodes */
+    COPIES = SERVERS * OWN_RANGES + 3 /* the range that wraps around is fetched in two parts */
+};
+
+static void init_cost(void) {
+    init();
+    set_removal_delay(LONG_DELAY);
+}
+
+TestSuite(cost, .init = init_cost, .fini = stores_end);
+
+static uint32_t all_fetches(void) {
+    uint32_t fetches = 0;
+    for (int i = 0; i < HOSTS_MAX; i++) {
+        fetches += stores[i][0].fetches;
+    }
+    return fetches;
+}
+
+/* --- Creation --- */
+
+/* Each member polls before the next one starts, so it sees every intermediate ring. */
+static void start_one_by_one(void (*start)(int host, int seed)) {
+    stores_initializes[0] = false;
+    for (int i = 0; i < SERVERS; i++) {
+        start(i, i == 0 ? -1 : 0);
+        stores_run(400);
+    }
+}
+
+static void expect_one_fetch_per_range(void) {
+    stores_settle();
+    cr_expect_leq(all_fetches(), COPIES);
+    for (int i = 0; i < SERVERS; i++) {
+        cr_expect_eq(state_of(i), HENGE_TRANSFERS_COMPLETE, "h%d", i);
+        cr_expect_eq(stores[i][0].deletes, 0, "h%d", i);
+    }
+}
+
+Test(cost, founders_fetch_each_range_at_most_once) {
+    start_one_by_one(start_empty);
+    run(5 * SECOND);
+    cr_assert_eq(henge_transfers_initialize(stores[2][0].transfers), HENGE_OK);
+    expect_one_fetch_per_range();
+}
+
+Test(cost, so_do_founders_with_init_members) {
+    for (int i = 0; i < HOSTS_MAX; i++) {
+        hosts[i].config.topology_init_members = SERVERS;
+    }
+    start_one_by_one(start_empty);
+    expect_one_fetch_per_range();
+}
+
+Test(cost, founders_with_old_keys_hand_off_everything) {
+    start_one_by_one(start_with_disk);
+    run(5 * SECOND);
+    cr_assert_eq(henge_transfers_initialize(stores[2][0].transfers), HENGE_OK);
+    stores_settle();
+    cr_expect_geq(all_fetches(), (SERVERS - 1) * COPIES);
+    for (int i = 0; i < SERVERS; i++) {
+        cr_expect_gt(stores[i][0].deletes, 0, "h%d", i);
+    }
+}
+
+/* Until it has joined, it owns the whole ring. */
+Test(cost, a_joiner_that_was_alone_at_first_hands_off_nothing) {
+    const int joiner = SERVERS - 1;
+    form(SERVERS - 1);
+    start_empty(joiner, -1);
+    run(3 * SECOND);
+    cr_assert_eq(host_join(joiner, 0, HOSTS_WAIT_MS), HENGE_OK);
+    stores_settle();
+    cr_expect_eq(state_of(joiner), HENGE_TRANSFERS_COMPLETE);
+    cr_expect_eq(stores[joiner][0].deletes, stores[joiner][0].discards);
+    for (int i = 0; i < joiner; i++) {
+        cr_expect_eq(stores[i][0].sources_seen & 1U << joiner, 0, "h%d", i);
+    }
+}
+
+Test(cost, nor_does_an_empty_replacement) {
+    form(SERVERS);
+    stores_stop(1);
+    stores_wipe(1);
+    start_empty(1, -1);
+    run(3 * SECOND);
+    cr_assert_eq(host_join(1, 0, HOSTS_WAIT_MS), HENGE_OK);
+    stores_settle();
+    cr_expect_eq(state_of(1), HENGE_TRANSFERS_COMPLETE);
+    for (int i = 0; i < SERVERS; i++) {
+        cr_expect_eq(stores[i][0].sources_seen & 1U << 1, 0, "h%d", i);
+    }
+}
+
+/* --- Drains --- */
+
+/* Returns the fetches that it takes to drain host 1, and to activate it again. */
+static uint32_t fetches_of_drain(void) {
+    stores_reset_counts();
+    cr_assert_eq(henge_node_set_ring_state(hosts[1].node, HENGE_RING_DRAINING), HENGE_OK);
+    run(20 * SECOND);
+    cr_assert(stores[1][0].is_drained);
+    const uint32_t fetches = all_fetches();
+    cr_assert_eq(henge_node_set_ring_state(hosts[1].node, HENGE_RING_ACTIVE), HENGE_OK);
+    stores_settle();
+    return fetches;
+}
+
+Test(cost, a_restart_does_not_make_a_drain_more_expensive) {
+    form(SERVERS);
+    const uint32_t before = fetches_of_drain();
+    restart(1, 0);
+    stores_settle();
+    cr_expect_leq(fetches_of_drain(), before);
+}
+
+Test(cost, a_drain_hands_off_everything_if_no_witness_vouches_for_the_file) {
+    stores_options.has_quorum_writes = false;
+    form(SERVERS);
+    cr_assert_lt(fetches_of_drain(), COPIES);
+    restart(1, 0);
+    stores_settle();
+    cr_expect_geq(fetches_of_drain(), COPIES - OWN_RANGES);
+}
+
+/* --- The state file --- */
+
+struct writes {
+    struct stat last;
+    uint64_t bytes;
+};
+
+/* Every save replaces the file. */
+static void count_writes(struct writes *writes, int host) {
+    struct stat now;
+    cr_assert_eq(stat(stores_state_file(host), &now), 0);
+    if (now.st_ino != writes->last.st_ino) {
+        writes->bytes += (uint64_t)now.st_size;
+    }
+    writes->last = now;
+}
+
+/* Gives host 1 an empty disk. Returns once it has requested its first ranges. */
+static void replace_disk(void) {
+    form(MEMBERS);
+    stores_stop(1);
+    stores_wipe(1);
+    start_empty(1, 0);
+    stores[1][0].is_stuck = true;
+    run(5 * SECOND);
+}
+
+/* Lets one fetch arrive every 500 ms, and returns at the poll that makes the host complete. */
+static struct writes refill_slowly(void) {
+    struct writes writes = {.bytes = 0};
+    cr_assert_eq(stat(stores_state_file(1), &writes.last), 0);
+    for (uint64_t tick = 0; state_of(1) != HENGE_TRANSFERS_COMPLETE; tick++) {
+        cr_assert_lt(tick, 100000);
+        if (tick % 25 == 0) {
+            (void)!henge_transfers_arrived(stores[1][0].transfers, tick / 25 + 1);
+            stores[1][0].due_ns = 0;
+        }
+        stores_run(20);
+        count_writes(&writes, 1);
+    }
+    return writes;
+}
+
+Test(cost, arrivals_are_saved_together) {
+    replace_disk();
+    const struct writes writes = refill_slowly();
+    cr_assert_gt(stores[1][0].fetches, OWN_RANGES / 2);
+    cr_expect_leq(writes.bytes, 4 * (uint64_t)writes.last.st_size);
+}
+
+Test(cost, a_member_that_has_reported_its_ranges_keeps_them_in_a_crash) {
+    replace_disk();
+    (void)refill_slowly();
+    stores_copy_files(1, "", "old-");
+    stores_stop(1);
+    stores_copy_files(1, "old-", "");
+    start_with_disk(1, 0);
+    stores[1][0].is_stuck = true;
+    run(10 * SECOND);
+    cr_expect_eq(state_of(1), HENGE_TRANSFERS_COMPLETE);
+}
