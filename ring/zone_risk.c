@@ -61,3 +61,7 @@ double ring_zone_risk_update(const struct henge_ring *old, double old_risk,
     }
     return ring_zone_risk(ring, replicas);
 }
+
+bool ring_separates_owners(const struct henge_ring *ring, uint32_t owners) {
+    return ring->partitions == 0 && owners <= ring->zones_count;
+}

@@ -13,4 +13,7 @@ double ring_zone_risk(const struct henge_ring *ring, uint32_t replicas);
 double ring_zone_risk_update(const struct henge_ring *old, double old_risk,
                              const struct henge_ring *ring, uint32_t replicas);
 
+/* Returns whether the ring is known to put the owners of every key in different zones. O(1). */
+bool ring_separates_owners(const struct henge_ring *ring, uint32_t owners);
+
 #endif

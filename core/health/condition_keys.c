@@ -8,6 +8,7 @@
 #include "core/health/condition_text.h"
 #include "core/node/stores/stop_survey.h"
 #include "core/runtime/runtime_internal.h"
+#include "ring/zone_risk.h"
 
 /* Keeps the walk over the ranges to a few percent of the gossip thread's time. */
 #define PAUSE_NS_PER_RANGE (5 * NS_PER_US)
@@ -123,12 +124,35 @@ static struct name_list judge_owners(const struct henge_view *view, const struct
     return impaired;
 }
 
+/* Returns an upper bound on the impaired owners of one range. A rack or a zone has only one. */
+static uint32_t impaired_max(const struct henge_ring *ring, uint32_t owners, const uint8_t *copies,
+                             uint32_t impaired) {
+    uint32_t zones[HENGE_ROUTE_OWNERS_MAX], count = 0;
+    if (!ring_separates_owners(ring, owners)) {
+        return impaired;
+    }
+    for (uint32_t slot = 0; impaired > 0 && count < owners; slot++) {
+        if (henge_ring_name(ring, slot) == NULL || copies[slot] == COPY_COMPLETE) {
+            continue;
+        }
+        uint32_t i = 0;
+        zones[count] = henge_ring_zone_number(ring, slot);
+        while (zones[i] != zones[count]) {
+            i++;
+        }
+        count += i == count;
+        impaired--;
+    }
+    return count;
+}
+
 static struct outage outage_in(const struct henge_view *view, const struct store_kind *kind,
                                enum henge_ring_which which, uint8_t *copies) {
     const struct henge_ring *ring = view_ring_at(view, kind->ring, which);
     const uint32_t owners = min_of((uint32_t)henge_ring_members_count(ring), kind->replicas);
     struct outage outage = {.owners = judge_owners(view, kind, which, copies)};
-    if (owners == 0 || outage.owners.count + copies_needed(kind) <= owners) {
+    if (owners == 0 ||
+        impaired_max(ring, owners, copies, outage.owners.count) + copies_needed(kind) <= owners) {
         return outage;
     }
     outage.ranges_visited = henge_ring_points_count(ring);

@@ -53,7 +53,8 @@ struct record_fields {
 
 /* A record is the start of a single allocation:
  *
- *     struct record | metadata pointers | encoding | name, role, region, zone | metadata strings
+ *     struct record | metadata pointers | parsed markers (store_marker.h) | encoding |
+ *     name, role, region, zone | metadata strings
  *
  * Strings are NUL-terminated. To save memory, since a daemon holds thousands of records, most parts
  * have no pointer and are located by the functions below. Table scans read the fields up to

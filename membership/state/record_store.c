@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/prefetch.h"
 #include "membership/state/member_interning.h"
+#include "membership/state/store_marker.h"
 #include <string.h>
 
 static const enum henge_memory_tag TAG = HENGE_MEMORY_MEMBER;
@@ -89,7 +90,10 @@ static size_t text_bytes(const struct record_fields *fields) {
 static struct record *record_make(struct record_store *store, const struct record_fields *fields,
                                   const uint8_t *encoded, size_t encoded_bytes) {
     size_t pointers = 2 * (size_t)fields->metadata_count * sizeof(char *);
-    size_t bytes = sizeof(struct record) + pointers + encoded_bytes + text_bytes(fields);
+    struct markers markers;
+    markers_parse(fields, &markers);
+    size_t parsed = markers.count * sizeof(struct marker);
+    size_t bytes = sizeof(struct record) + pointers + parsed + encoded_bytes + text_bytes(fields);
     ASSERT(bytes <= UINT16_MAX);
     struct record *record = memory_alloc_zeroed(store->memory, bytes, TAG);
     if (record == NULL) {
@@ -97,8 +101,9 @@ static struct record *record_make(struct record_store *store, const struct recor
     }
     record->block_bytes = (uint16_t)bytes;
     const char **metadata = (const char **)(void *)(record + 1);
-    uint8_t *copy = (uint8_t *)(record + 1) + pointers;
+    uint8_t *copy = (uint8_t *)(record + 1) + pointers + parsed;
     char *text = (char *)copy + encoded_bytes;
+    memcpy(copy - parsed, markers.all, parsed);
     memcpy(copy, encoded, encoded_bytes);
     record->encoded = copy;
     record->encoded_bytes = (uint16_t)encoded_bytes;

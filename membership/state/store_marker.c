@@ -87,13 +87,25 @@ bool marker_read(const char *text, struct marker *marker_out) {
     return count > CLEAR && marker_out->instance != 0;
 }
 
-void record_markers(const struct record *record, struct markers *markers_out) {
+void markers_parse(const struct record_fields *fields, struct markers *markers_out) {
+    const size_t prefix_bytes = sizeof(STORE_MARKER_PREFIX) - 1;
+    char text[HENGE_METADATA_BYTES];
     markers_out->count = 0;
-    for (uint32_t i = 0; i < record->metadata_count && markers_out->count < STORE_LINKS_MAX; i++) {
-        const char *const *pair = &record_metadata(record)[(size_t)2 * i];
-        if (strncmp(pair[0], STORE_MARKER_PREFIX, sizeof(STORE_MARKER_PREFIX) - 1) == 0) {
-            markers_out->count += marker_read(pair[1], &markers_out->all[markers_out->count]);
+    for (uint32_t i = 0; i < fields->metadata_count && markers_out->count < STORE_LINKS_MAX; i++) {
+        const struct record_pair *pair = &fields->metadata[i];
+        if (pair->key_bytes >= prefix_bytes && pair->value_bytes > 0 &&
+            memcmp(pair->key, STORE_MARKER_PREFIX, prefix_bytes) == 0) {
+            (void)snprintf(text, sizeof(text), "%.*s", pair->value_bytes, pair->value);
+            markers_out->count += marker_read(text, &markers_out->all[markers_out->count]);
         }
+    }
+}
+
+void record_markers(const struct record *record, struct markers *markers_out) {
+    const struct marker *marker =
+        (const void *)(record_metadata(record) + 2 * (size_t)record->metadata_count);
+    for (markers_out->count = 0; (const uint8_t *)marker != record->encoded; marker++) {
+        markers_out->all[markers_out->count++] = *marker;
     }
 }
 

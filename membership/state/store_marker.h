@@ -85,7 +85,10 @@ static inline uint32_t marker_digest_of(uint64_t sum) {
 void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]);
 /* Returns false if the text is malformed. */
 bool marker_read(const char *text, struct marker *marker_out);
-/* Reads the markers of all roles. */
+/* Parses the markers of all roles. A record keeps the result, because every change of a view has
+ * the markers of all members read again. */
+void markers_parse(const struct record_fields *fields, struct markers *markers_out);
+/* Copies the markers of all roles. */
 void record_markers(const struct record *record, struct markers *markers_out);
 /* Returns whether a store of the member has stopped polling, so that its markers are outdated. */
 bool record_has_stalled_store(const struct record *record);

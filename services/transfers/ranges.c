@@ -211,8 +211,16 @@ bool ranges_find_difference(const struct ranges *a, const struct ranges *b, uint
 }
 
 bool ranges_include(const struct ranges *ranges, const struct ranges *part) {
-    struct range outside;
-    return !ranges_find_difference(part, ranges, 0, &outside);
+    /* Every poll compares sets of about the same size, for which a merge beats a search. */
+    for (uint32_t i = 0, k = 0; i < part->count; i++) {
+        while (k < ranges->count && ranges->all[k].last < part->all[i].last) {
+            k++;
+        }
+        if (k == ranges->count || ranges->all[k].first > part->all[i].first) {
+            return false;
+        }
+    }
+    return true;
 }
 
 void ranges_verify(const struct ranges *ranges) {

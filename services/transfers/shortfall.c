@@ -33,6 +33,9 @@ struct shortfall shortfall_of(const struct henge_transfers *transfers) {
     struct shortfall shortfall = {.percent = 100};
     struct range range;
     double all = 0, missing = 0;
+    if (ranges_include(&transfers->holdings.complete, owned)) {
+        return shortfall;
+    }
     for (uint64_t from = 0;
          ranges_find_difference(owned, &transfers->holdings.complete, from, &range);
          from = range.last + 1) {
@@ -44,12 +47,10 @@ struct shortfall shortfall_of(const struct henge_transfers *transfers) {
             break;
         }
     }
-    if (missing > 0) {
-        for (uint32_t i = 0; i < owned->count; i++) {
-            all += size_of(owned->all[i]);
-        }
-        const double percent = 100 * (1 - missing / all);
-        shortfall.percent = (uint8_t)(percent >= 99 ? 99 : percent > 0 ? percent : 0);
+    for (uint32_t i = 0; i < owned->count; i++) {
+        all += size_of(owned->all[i]);
     }
+    const double percent = 100 * (1 - missing / all);
+    shortfall.percent = (uint8_t)(percent >= 99 ? 99 : percent > 0 ? percent : 0);
     return shortfall;
 }

@@ -68,6 +68,21 @@ Test(usable_copies, keys_without_a_quorum_are_critical) {
     cr_expect_not(is_raised("keys_unavailable"));
 }
 
+Test(usable_copies, keys_lose_their_quorum_only_if_two_zones_are_impaired) {
+    for (int i = 0; i < MEMBERS; i++) {
+        hosts[i].config.zone[0] = "abbcc"[i];
+    }
+    form(MEMBERS);
+    stores[1][0].is_hung = stores[2][0].is_hung = true;
+    run(15 * SECOND);
+    cr_assert(has_cause(0, "engine_stalled", "h1") && has_cause(0, "engine_stalled", "h2"));
+    cr_expect_not(is_raised("keys_unavailable"));
+    stores[2][0].is_hung = false;
+    stores[3][0].is_hung = true;
+    run(15 * SECOND);
+    cr_expect(has_cause(0, "keys_unavailable", "h1") && has_cause(0, "keys_unavailable", "h3"));
+}
+
 /* A directory in the place of the temporary file makes every save fail. */
 static void fill_disk(int host, bool is_full) {
     char path[256];
