@@ -115,7 +115,6 @@ void engine_start(struct engine *engine, struct henge_node *node, struct henge_r
                                                     .replicas = ENGINE_REPLICAS,
                                                     .fetches_max = ENGINE_FETCHES_MAX,
                                                     .is_empty = engine->versions == NULL,
-                                                    .omits_arrived = true,
                                                     .has_quorum_writes = true};
     uint32_t *versions = options.is_empty ? calloc(keys, sizeof(*versions)) : engine->versions;
     require(versions != NULL, "out of memory");

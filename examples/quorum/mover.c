@@ -16,7 +16,6 @@ struct henge_transfers *mover_create_transfers(const struct store *store) {
                                                     .keep_ms = KEEP_MS,
                                                     .is_empty = disk_is_new(&store->disk),
                                                     .is_restored = store->is_restored,
-                                                    .omits_arrived = true,
                                                     .has_quorum_writes = true};
     struct henge_transfers *transfers;
     const enum henge_status status = henge_transfers_create(store->node, &options, &transfers);

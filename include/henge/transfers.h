@@ -96,10 +96,7 @@ struct henge_transfers_options {
      * especially in a large cluster. If it is not true, the existing keys are neither handed off
      * nor deleted. */
     bool is_empty;
-    /* Do not maintain the metadata pair henge.arrived. Every member gossips a new value of that
-     * pair after every ring change; without it, only the members whose ranges have changed send an
-     * update. Set this unless your own code reads the pair. */
-    bool omits_arrived;
+    bool omits_arrived; /* ignored: see maintains_arrived */
     uint8_t padding[6]; /* ignored */
     /* Every acknowledged write is durable on a majority of the key's owners, in the current and in
      * the next ring, and members serve only while henge_transfers_sees_majority. It takes effect
@@ -119,7 +116,11 @@ struct henge_transfers_options {
      * brings back deleted keys whose tombstones have been dropped. Set it for one start only.
      * Without has_quorum_writes, or with is_empty, it only takes over another member's data_dir. */
     bool is_restored;
-    uint8_t unused[6]; /* 0 */
+    /* Keep the metadata pair henge.arrived at the fingerprint of the last next ring for which this
+     * member has had all of its ranges. Set this only if your own code reads that value, because
+     * every member then gossips after every ring change. Otherwise the value may be 0. */
+    bool maintains_arrived;
+    uint8_t unused[5]; /* 0 */
 };
 
 enum henge_transfer_event_type {
@@ -270,8 +271,9 @@ HENGE_PUBLIC bool henge_transfers_view_has(const struct henge_transfers *transfe
                                            uint64_t until);
 
 /* Returns whether no old version of a key in (after, until] can come back: this member and all
- * other owners are up and complete, no fetch is in flight, no other disk that may be read again has
- * data there, and all that has been so for keep_ms. Always false without has_quorum_writes.
+ * other owners are up and complete, none has a fetch in flight, no other disk that may be read
+ * again has data there, and all that has been so for keep_ms. Always false without
+ * has_quorum_writes.
  *
  * To drop a tombstone, first confirm that every owner stores it durably, and then call this. If it
  * returns true, all owners may drop it. Call it as you would henge_transfers_view_has. Any thread,

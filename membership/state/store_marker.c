@@ -20,10 +20,11 @@ enum {
     MISSING,
     DISK,
     STATE,
+    EXTENT,
     FIELDS
 };
 enum { STATE_STANDING = 7, STATE_COVERED = 1 << 3, STATE_TIDY = 1 << 4, STATE_RESTORED = 1 << 16 };
-enum { STATE_MOVES_SHIFT = 5, STATE_CHECKS_SHIFT = 8 };
+enum { STATE_CHECKS_SHIFT = 8 };
 
 void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]) {
     const int used = snprintf(text_out, STORE_MARKER_BYTES,
@@ -34,11 +35,14 @@ void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]
         const unsigned state = marker->standing | (marker->is_covered ? STATE_COVERED : 0U) |
                                (marker->is_tidy ? STATE_TIDY : 0U) |
                                (marker->is_restored ? STATE_RESTORED : 0U) |
-                               (unsigned)marker->moves << STATE_MOVES_SHIFT |
                                (unsigned)marker->checks << STATE_CHECKS_SHIFT;
         (void)snprintf(text_out + used, STORE_MARKER_BYTES - (size_t)used,
                        " %" PRIx32 " %x %" PRIx64 " %x", marker->blocker, marker->missing,
                        marker->disk, state);
+        if (marker->extent != 0) {
+            const size_t end = strlen(text_out);
+            (void)snprintf(text_out + end, STORE_MARKER_BYTES - end, " %" PRIx32, marker->extent);
+        }
     } else if (marker->missing != 0) {
         (void)snprintf(text_out + used, STORE_MARKER_BYTES - (size_t)used, " %" PRIx32 " %x",
                        marker->blocker, marker->missing);
@@ -81,7 +85,7 @@ bool marker_read(const char *text, struct marker *marker_out) {
         marker_out->is_covered = (fields[STATE] & STATE_COVERED) != 0;
         marker_out->is_tidy = (fields[STATE] & STATE_TIDY) != 0;
         marker_out->is_restored = (fields[STATE] & STATE_RESTORED) != 0;
-        marker_out->moves = (uint8_t)((fields[STATE] >> STATE_MOVES_SHIFT) % MARKER_MOVES);
+        marker_out->extent = (uint32_t)fields[EXTENT];
         marker_out->checks = (uint8_t)(fields[STATE] >> STATE_CHECKS_SHIFT);
     }
     return count > CLEAR && marker_out->instance != 0;

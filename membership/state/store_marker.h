@@ -2,11 +2,11 @@
  * introduces itself and reports its progress. Any thread.
  *
  *     henge.store.NN = ROLE NAME INSTANCE DIGEST CLEAR
- *                      [REPLICAS PERCENT [BLOCKER [MISSING [DISK STATE]]]][/ORIGIN]
+ *                      [REPLICAS PERCENT [BLOCKER [MISSING [DISK STATE [EXTENT]]]]][/ORIGIN]
  *
  * The fields are hexadecimal numbers, and struct marker describes them. STATE has `standing` in
- * bits 0 to 2, `is_covered` in bit 3, `is_tidy` in bit 4, `moves` in bits 5 to 7, `checks` in bits
- * 8 to 15, and `is_restored` in bit 16.
+ * bits 0 to 2, `is_covered` in bit 3, `is_tidy` in bit 4, `checks` in bits 8 to 15, and
+ * `is_restored` in bit 16. Bits 5 to 7 are ignored.
  *
  * Markers pace joins, drains and restarts. They are never evidence for a DELETE, because a digest
  * recurs when a ring changes back. */
@@ -20,8 +20,7 @@
 enum {
     STORE_LINKS_MAX = 32, /* stores per node */
     STORE_MARKER_BYTES = 112,
-    MARKER_NO_MAJORITY = UINT8_MAX, /* see `missing` */
-    MARKER_MOVES = 8
+    MARKER_NO_MAJORITY = UINT8_MAX /* see `missing` */
 };
 
 /* Values of `origin` (services/transfers/origin.h). */
@@ -61,9 +60,9 @@ struct marker {
     uint64_t disk; /* 0: it does not have has_quorum_writes, nor the next fields */
     enum standing standing;
     bool is_covered, is_restored;
-    bool is_tidy;   /* see services/transfers/settled.c */
-    uint8_t moves;  /* changes with its current ranges; below MARKER_MOVES */
-    uint8_t checks; /* changes whenever it becomes TRUSTED */
+    bool is_tidy;    /* see services/transfers/tidiness.c */
+    uint32_t extent; /* unless it is tidy: see marker_extent */
+    uint8_t checks;  /* changes whenever it becomes TRUSTED */
 };
 
 /* The stores of one member, in the order of their keys. */
@@ -80,6 +79,14 @@ static inline uint32_t store_id_of(const char *text, const char *default_text) {
 /* The digest of a set of ranges, given the sum of their terms (base/range_digest.h). Never 0. */
 static inline uint32_t marker_digest_of(uint64_t sum) {
     return (uint32_t)sum | 1;
+}
+
+/* Returns the digest of the ranges in which the store has keys, or 0 if old keys may come back
+ * anywhere. */
+static inline uint32_t marker_extent(const struct marker *marker) {
+    return !marker->is_tidy   ? marker->extent
+           : marker->is_clear ? marker_digest_of(0)
+                              : marker->digest;
 }
 
 void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]);

@@ -4,7 +4,7 @@ henge_room(transfers
         admission.c ballot.c complete.c coverage.c creation.c debts.c departure.c disk.c exchange.c fetches.c holdings.c
         inquiries.c marker.c origin.c outgoing.c own_marker.c owners.c ownership.c peer_table.c progress.c
         ranges.c release.c report.c retirement.c roster.c settled.c shortfall.c source.c
-        state_file.c state_format.c store_wire.c transfers.c verify.c witness.c
+        state_file.c state_format.c store_wire.c tidiness.c transfers.c verify.c witness.c
         disk_counter.c directory.c store_files.c
         fetch_sources.c
     LINK runtime node base)

@@ -173,10 +173,6 @@ void disk_note_generation(struct own_disk *disk, uint64_t generation) {
     }
 }
 
-void disk_note_move(struct own_disk *disk) {
-    disk->moves++;
-}
-
 void disk_note_ownership(struct own_disk *disk) {
     if (!disk->was_owner) {
         disk->was_owner = true;

@@ -91,7 +91,6 @@ struct own_disk {
     struct ranges claim; /* complete before the restart or absence, and not confirmed since */
 
     uint8_t checks;   /* completed by this process; wraps around */
-    uint8_t moves;    /* changes of its current ranges; wraps around */
     bool is_covering; /* it has added the debts that hand off everything */
     bool must_delete; /* DISCARDING: the application has yet to take the DELETE */
 };
@@ -138,8 +137,6 @@ void disk_begin_covering(struct own_disk *disk);
 void disk_cover(struct own_disk *disk);
 
 void disk_note_generation(struct own_disk *disk, uint64_t generation);
-/* Its ranges in the current ring have changed. */
-void disk_note_move(struct own_disk *disk);
 void disk_note_ownership(struct own_disk *disk);
 void disk_note_arrival(struct own_disk *disk);
 

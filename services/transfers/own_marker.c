@@ -11,8 +11,6 @@
 /* The pause before an announcement that only shows more progress, and the steps that it shows. */
 #define PROGRESS_PAUSE_NS (2 * NS_PER_S)
 enum { PROGRESS_STEP_PERCENT = 10 };
-/* The pause before a store says that it is tidy, in case another fetch follows. */
-#define TIDY_PAUSE_NS (1 * NS_PER_S)
 
 static struct outlook outlook_of(const struct henge_transfers *transfers) {
     struct outlook outlook = {.is_steady = true};
@@ -71,18 +69,9 @@ static bool mark_disk(const struct henge_transfers *transfers, struct marker *ma
     marker->is_covered = disk->is_covered;
     marker->is_restored = disk->is_restored;
     marker->checks = disk->checks;
-    /* A new record shows the witnesses that it has seen the ring change. */
-    if (holdings_have_next(&transfers->holdings) &&
-        transfers->now_ns - transfers->rings.changed_ns >= own_marker_delay_ns(transfers)) {
-        marker->moves = disk->moves % MARKER_MOVES;
-    }
-    marker->is_tidy = transfers->settling.tidy_ns != TIME_NEVER &&
-                      (before.is_tidy || transfers->now_ns - transfers->settling.tidy_ns >=
-                                             TIDY_PAUSE_NS + own_marker_delay_ns(transfers));
     return marker->disk != before.disk || marker->standing != before.standing ||
            marker->is_covered != before.is_covered || marker->checks != before.checks ||
-           marker->is_restored != before.is_restored || marker->moves != before.moves ||
-           marker->is_tidy != before.is_tidy;
+           marker->is_restored != before.is_restored;
 }
 
 enum henge_status own_marker_begin(struct henge_transfers *transfers) {
@@ -93,18 +82,26 @@ enum henge_status own_marker_begin(struct henge_transfers *transfers) {
                             .origin = transfers->creation.origin,
                             .replicas = (uint8_t)transfers->replicas};
     (void)mark_disk(transfers, &marker);
+    tidiness_begin(transfers, &marker);
     transfers->announced.awaits_data = transfers->env->config->ring_await_data != 0;
     return announce(transfers, &marker, 0);
+}
+
+uint64_t own_marker_digest_ns(const struct henge_transfers *transfers) {
+    /* A joiner changes the ring twice if it has to choose its tokens. */
+    const bool may_wait = transfers->self->marker.digest != 0;
+    return transfers->rings.changed_ns + own_marker_delay_ns(transfers) +
+           (may_wait ? transfers->settle_ns : 0);
 }
 
 /* Returns what to announce instead of `announced`, given the value that stands for the next ring. A
  * ring can change back, so a claim that has become false is withdrawn immediately. */
 static uint64_t choose(const struct henge_transfers *transfers, uint64_t announced, uint64_t next,
-                       uint64_t changed_ns) {
+                       uint64_t due_ns) {
     if (!holdings_have_next(&transfers->holdings)) {
         return announced == next ? 0 : announced;
     }
-    const bool is_due = transfers->now_ns - changed_ns >= own_marker_delay_ns(transfers);
+    const bool is_due = transfers->now_ns >= due_ns;
     return is_due && transfers->holdings.owns[HENGE_RING_NEXT].count > 0 ? next : announced;
 }
 
@@ -150,12 +147,15 @@ bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook)
         marker.digest = 0;
         arrived = 0;
     }
-    marker.digest =
-        (uint32_t)choose(transfers, marker.digest, peer_digest(self), transfers->rings.changed_ns);
-    if (!transfers->omits_arrived) {
+    marker.digest = (uint32_t)choose(transfers, marker.digest, peer_digest(self),
+                                     own_marker_digest_ns(transfers));
+    /* Stop checks have nothing else to go by if the markers are unlisted. */
+    if (transfers->maintains_arrived || transfers->unlisted.count > 0) {
         arrived =
             choose(transfers, arrived, henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT]),
-                   transfers->rings.fingerprint_ns);
+                   transfers->rings.fingerprint_ns + own_marker_delay_ns(transfers));
+    } else {
+        arrived = 0;
     }
     roster_own_digest(transfers, marker.digest);
     *outlook = outlook_of(transfers);
@@ -170,9 +170,12 @@ bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook)
     bool has_advertised = false;
     const bool has_new_majority = mark_majority(transfers, &marker);
     const bool has_new_disk = mark_disk(transfers, &marker);
+    const bool has_new_tidiness =
+        marker.disk != 0 && tidiness_mark(transfers, &marker, own_marker_delay_ns(transfers));
     if (mark_shortfall(transfers, shortfall, &marker) || has_new_majority || has_new_disk ||
-        marker.digest != self->marker.digest || marker.is_clear != self->marker.is_clear ||
-        marker.origin != self->marker.origin || arrived != transfers->announced.arrived ||
+        has_new_tidiness || marker.digest != self->marker.digest ||
+        marker.is_clear != self->marker.is_clear || marker.origin != self->marker.origin ||
+        arrived != transfers->announced.arrived ||
         transfers->announced.has_tally != (transfers->saving.tally >= 0)) {
         has_advertised = announce(transfers, &marker, arrived) == HENGE_OK;
     }

@@ -256,9 +256,6 @@ static void commit(struct henge_transfers *transfers, struct change *change, boo
         henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT])) {
         transfers->rings.fingerprint_ns = transfers->now_ns;
     }
-    if (transfers->self->digest_change[HENGE_RING_CURRENT] != 0) {
-        disk_note_move(&transfers->disk);
-    }
     for (enum henge_ring_which which = 0; which <= HENGE_RING_NEXT; which++) {
         for (uint32_t i = 0; i < transfers->peers.count; i++) {
             struct store_peer *peer = transfers->peers.all[i];

@@ -30,9 +30,11 @@ struct store_peer {
     uint32_t payload_version; /* of the record that was read last */
     uint64_t seen_ns;         /* when this generation was first seen */
     uint64_t scan;            /* the last scan of a view that listed it */
+    uint32_t extent;          /* marker_extent of its last marker, in any generation */
     enum henge_ring_state state;
     bool is_up; /* ALIVE or SUSPECT */
     bool is_suspect;
+    bool is_stalled; /* its store has stopped polling */
     bool is_foreign; /* it belongs to another store (origin.h) */
     bool had_store;  /* in any generation */
     bool is_out;     /* evicted, or gone after a handoff: it holds nothing */
@@ -67,6 +69,10 @@ struct store_peer {
     struct peer_disk disk;
     struct testimony testimony;
     uint64_t confirmed_round; /* retirement.c: the last attempt that it has confirmed */
+    struct {
+        uint64_t since_ns; /* TIME_NEVER: it is not */
+        uint32_t lifetime;
+    } ready; /* settled.c */
 };
 
 struct peer_table {
@@ -171,6 +177,13 @@ static inline bool peer_is_readable(const struct store_peer *peer) {
 /* Returns whether it is down and may hold data. */
 static inline bool peer_is_missing(const struct store_peer *peer) {
     return !peer->is_up && !peer->is_out && (peer_is_in_a_ring(peer) || peer->holds.count > 0);
+}
+
+/* Returns whether it is outside the ring and down, and its disk may yet be read. */
+static inline bool peer_is_outstanding(const struct store_peer *peer) {
+    return !peer->is_up && !peer_is_in_a_ring(peer) &&
+           (peer_is_missing(peer) ||
+            (peer_disk_is_covered(peer) && peer->disk.fate < FATE_EVICTED));
 }
 
 static inline bool peer_is_owed(const struct store_peer *peer) {

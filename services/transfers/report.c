@@ -123,7 +123,7 @@ static bool unsettles(const struct henge_transfers *transfers, const struct stor
 
 static void report_unsettled(struct henge_transfers *transfers) {
     char names[NAMES_BYTES];
-    const bool is_paused = transfers->disk.id != 0 && transfers->settling.situation == 0;
+    const bool is_paused = transfers->disk.id != 0 && transfers->settling.calm_ns == TIME_NEVER;
     if (is_due(transfers, is_paused, UNSETTLED_NS, &transfers->reports.unsettled_ns) &&
         (write_names(transfers, unsettles, names) > 0 ||
          write_names(transfers, settled_waits_for, names) > 0)) {

@@ -161,6 +161,7 @@ void roster_own_digest(struct henge_transfers *transfers, uint32_t digest) {
 
 void roster_own_marker(struct henge_transfers *transfers, const struct marker *marker) {
     transfers->self->marker = *marker;
+    transfers->self->extent = marker_extent(marker);
 }
 
 /* --- Views --- */
@@ -234,6 +235,8 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     }
     peer->instance = marker != NULL ? marker->instance : has_restarted ? 0 : peer->instance;
     peer->marker = marker != NULL ? *marker : (struct marker){0};
+    peer->extent = marker != NULL ? marker_extent(marker) : peer->extent;
+    peer->is_stalled = record_has_stalled_store(member->record);
     classify(transfers, peer);
     peer->had_store |= marker != NULL;
     peer->generation = member->generation;

@@ -1,110 +1,111 @@
 /* services/transfers/settled.c - finds the ranges to which no old data can come back, for
- * henge_transfers_view_is_settled.
+ * henge_transfers_view_is_settled. It relies on what the other stores advertise (tidiness.c).
  *
- * A store is *tidy* if it has its ranges and nothing else, moves no data, and knows of no disk
- * outside the ring that may be read again. It advertises that in its marker. A range is settled
- * when all stores are tidy under this ring, and its owners are up. Markers lag, so that must have
- * been true for keep_ms. A member that is down was tidy with the same ranges, and so affects only
- * those. */
+ * Old data can come back from outside a range's owners, or through a fetch by one of them:
+ *
+ * - A store is *confined* if it has keys only in its own ranges. A marker does not say which other
+ *   ranges it may have, so one store that is not confined keeps every range from being settled.
+ * - An owner is *ready* if it is up and tidy. One that is not affects only its own ranges, because
+ *   it fetches no others. That is all that a crash or a restart changes.
+ *
+ * Markers lag, so both must have been true for keep_ms. A member that is down, or has yet to create
+ * its store, neither fetches nor accepts writes, so its last marker stands. A later one says which
+ * ranges the disk has, and not merely that they are its own, so a store that has resumed under
+ * another ring is not taken for confined. */
 #include "services/transfers/transfers_internal.h"
 
-/* Returns whether the peer is outside the ring and down, and its disk may yet be read. */
-static bool is_outstanding(const struct store_peer *peer) {
-    return !peer->is_up && !peer_is_in_a_ring(peer) &&
-           (peer_is_missing(peer) ||
-            (peer_disk_is_covered(peer) && peer->disk.fate < FATE_EVICTED));
-}
-
-static bool is_tidy_now(const struct henge_transfers *transfers) {
-    bool is_tidy =
-        transfers->disk.standing == STANDING_TRUSTED && transfers->disk.is_covered &&
-        !transfers->disk.is_restored && holdings_have_next(&transfers->holdings) &&
-        !fetches_are_running(transfers) &&
-        ((!holdings_have_surplus(&transfers->holdings) && transfers->holdings.deleted.count == 0) ||
-         MUTANT(SETTLED_IGNORES_HOLDERS));
-    for (uint32_t i = 0; is_tidy && i < transfers->peers.count; i++) {
-        const struct store_peer *peer = transfers->peers.all[i];
-        is_tidy = peer->source.wanted.count == 0 && !(peer->is_up && peer_is_owed(peer)) &&
-                  (!is_outstanding(peer) || MUTANT(SETTLED_IGNORES_HOLDERS));
-    }
-    return is_tidy;
-}
-
-static bool is_present(const struct store_peer *peer) {
-    return peer_is_readable(peer) && !peer->is_suspect;
-}
-
-static bool is_in_order(const struct store_peer *peer) {
+static bool is_confined(const struct store_peer *peer) {
     if (!peer_is_in_a_ring(peer)) {
         /* A marker that is only tidy may date from when it was an owner. */
         return !peer->is_up || peer_is_void(peer) ||
                (peer->marker.is_tidy && peer->marker.is_clear);
     }
-    return peer_is_steady(peer) && peer->marker.is_tidy && peer->marker.digest == peer_digest(peer);
+    return peer_is_steady(peer) && !peer->is_foreign &&
+           (peer->extent == peer_digest(peer) || MUTANT(SETTLED_IGNORES_EXTENT));
+}
+
+/* An owner that is in debt is about to be fetched from. A store that has stopped polling cannot
+ * withdraw its marker. */
+static bool is_ready(const struct henge_transfers *transfers, const struct store_peer *peer) {
+    return peer == transfers->self || MUTANT(SETTLED_IGNORES_OWNERS) ||
+           (peer_is_readable(peer) && !peer->is_suspect && !peer->is_stalled &&
+            peer->marker.is_tidy && !peer_is_owed(peer));
 }
 
 bool settled_waits_for(const struct henge_transfers *transfers, const struct store_peer *peer) {
-    (void)transfers;
-    return is_outstanding(peer) || !is_in_order(peer);
+    return peer == transfers->self ? !tidiness_is_idle(transfers)
+                                   : peer_is_outstanding(peer) || !is_confined(peer);
 }
 
-/* Returns a value that changes with the rings and with the owners that are up, or 0 if nothing is
- * settled. */
-static uint64_t situation_of(const struct henge_transfers *transfers) {
-    uint64_t situation = transfers->rings.changed_ns;
-    if (!sees_majority(transfers) || transfers->settling.tidy_ns == TIME_NEVER ||
-        transfers->roster.is_pending) {
-        return 0;
+/* Returns since when every store has been confined and this one idle, or TIME_NEVER. */
+static uint64_t calm_since(const struct henge_transfers *transfers) {
+    bool is_calm = sees_majority(transfers) && !transfers->roster.is_pending;
+    for (uint32_t i = 0; is_calm && i < transfers->peers.count; i++) {
+        is_calm = !settled_waits_for(transfers, transfers->peers.all[i]);
     }
+    const uint64_t since_ns = time_earlier(transfers->settling.calm_ns, transfers->now_ns);
+    return is_calm ? time_later(since_ns, transfers->rings.changed_ns) : TIME_NEVER;
+}
+
+static bool has_lasted(const struct henge_transfers *transfers, uint64_t since_ns) {
+    return since_ns != TIME_NEVER && transfers->now_ns - since_ns >= transfers->release.keep_ns;
+}
+
+/* Returns a hash of the members that have been ready for long enough. Never 0. */
+static uint64_t watch_owners(struct henge_transfers *transfers) {
+    uint64_t owners = 0;
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        const struct store_peer *peer = transfers->peers.all[i];
-        if (!is_in_order(peer)) {
-            return 0;
+        struct store_peer *peer = transfers->peers.all[i];
+        if (!is_ready(transfers, peer)) {
+            peer->ready.since_ns = TIME_NEVER;
+        } else if (peer->ready.since_ns == TIME_NEVER || peer->ready.lifetime != peer->lifetime) {
+            peer->ready.since_ns = transfers->now_ns;
         }
-        if (peer_is_in_a_ring(peer) && is_present(peer)) {
-            situation += hash64_pair(peer->id, peer->lifetime);
-        }
+        peer->ready.lifetime = peer->lifetime;
+        owners += has_lasted(transfers, peer->ready.since_ns) ? peer->id : 0;
     }
-    return situation | 1;
+    return owners | 1;
 }
 
-static bool add_if_present(struct henge_transfers *transfers, const void *unused,
-                           struct range *piece) {
+static bool add_if_ready(struct henge_transfers *transfers, const void *unused,
+                         struct range *piece) {
     const struct owners owners = owners_in(transfers, transfers->rings.of, piece);
     (void)unused;
     for (uint32_t i = 0; i < owners.count; i++) {
-        if (!is_present(owners.all[i])) {
+        if (!has_lasted(transfers, owners.all[i]->ready.since_ns)) {
             return true;
         }
     }
     return ranges_add(&transfers->settling.ranges, &transfers->memory, *piece);
 }
 
-void settled_init(struct henge_transfers *transfers) {
-    transfers->settling.tidy_ns = TIME_NEVER;
-}
-
-void settled_withdraw(struct henge_transfers *transfers) {
+static void clear_ranges(struct henge_transfers *transfers) {
     if (transfers->settling.ranges.count > 0) {
         schedule_add(&transfers->schedule, CHORE_PUBLISH);
     }
     ranges_clear(&transfers->settling.ranges, &transfers->memory);
-    transfers->settling.situation = 0;
+    transfers->settling.owners = 0;
+}
+
+void settled_withdraw(struct henge_transfers *transfers) {
+    clear_ranges(transfers);
+    transfers->settling.calm_ns = TIME_NEVER;
 }
 
 void settled_step(struct henge_transfers *transfers) {
-    transfers->settling.tidy_ns = is_tidy_now(transfers)
-                                      ? time_earlier(transfers->settling.tidy_ns, transfers->now_ns)
-                                      : TIME_NEVER;
-    const uint64_t situation = situation_of(transfers);
-    if (situation != transfers->settling.situation) {
-        settled_withdraw(transfers);
-        transfers->settling.situation = situation;
-        transfers->settling.situation_due_ns = transfers->now_ns + transfers->release.keep_ns;
+    struct settling *settling = &transfers->settling;
+    const uint64_t ready = watch_owners(transfers);
+    settling->calm_ns = calm_since(transfers);
+    const uint64_t owners = has_lasted(transfers, settling->calm_ns) ? ready : 0;
+    if (owners == settling->owners) {
+        return;
     }
-    if (situation != 0 && transfers->now_ns >= transfers->settling.situation_due_ns &&
-        for_each_piece(transfers, &transfers->holdings.complete, add_if_present, NULL)) {
-        transfers->settling.situation_due_ns = TIME_NEVER;
+    clear_ranges(transfers);
+    if (owners != 0) {
         schedule_add(&transfers->schedule, CHORE_PUBLISH);
+        /* If memory runs out, the next poll tries again. */
+        if (for_each_piece(transfers, &transfers->holdings.complete, add_if_ready, NULL)) {
+            settling->owners = owners;
+        }
     }
 }

@@ -152,11 +152,18 @@ struct rings {
     uint64_t fingerprint_ns; /* when the fingerprint of the next ring last changed */
 };
 
+/* tidiness.c */
+struct tidiness {
+    uint64_t tidy_ns; /* since when it is tidy; TIME_NEVER: it is not */
+    uint64_t fetches_ns, debts_ns, outstanding_ns; /* from when the marker has to show these */
+    uint64_t next_ns;                              /* the first of those times that matters */
+};
+
 /* settled.c */
 struct settling {
-    struct ranges ranges;                 /* those that are settled */
-    uint64_t situation, situation_due_ns; /* what that rests on, and when it has lasted enough */
-    uint64_t tidy_ns;                     /* since when this store is tidy; TIME_NEVER: it is not */
+    struct ranges ranges; /* those that are settled */
+    uint64_t owners;      /* a hash of the ready members on which that rests; 0: none is settled */
+    uint64_t calm_ns;     /* since when only owners pause ranges; TIME_NEVER: all are paused */
 };
 
 /* exchange.c */
@@ -237,7 +244,7 @@ struct henge_transfers {
     uint32_t replicas, fetches_max;
     uint32_t sources_needed; /* complete copies that together have every acknowledged write */
     uint64_t settle_ns;
-    bool omits_arrived;
+    bool maintains_arrived;
     bool is_open; /* henge_transfers_create has succeeded */
 
     uint64_t now_ns;                /* progress.c: of the last poll */
@@ -261,6 +268,7 @@ struct henge_transfers {
     struct directory directory;
     struct retirement retirement;
     struct rings rings;
+    struct tidiness tidiness;
     struct settling settling;
     struct exchange exchange;
     struct published published;

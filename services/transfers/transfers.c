@@ -195,12 +195,12 @@ enum henge_status henge_transfers_create(struct henge_node *node,
         transfers->sources_needed =
             options.has_quorum_writes && options.replicas > 4 ? (options.replicas + 1) / 2 : 2;
         transfers->fetches_max = options.fetches_max;
-        transfers->omits_arrived = options.omits_arrived;
+        transfers->maintains_arrived = options.maintains_arrived;
         transfers->settle_ns = options.settle_ms * NS_PER_MS;
         transfers->holdings = holdings_of(&transfers->memory, &transfers->schedule);
         transfers->disk = disk_of(&transfers->memory, &transfers->schedule);
         transfers->release = release_of(options.keep_ms * NS_PER_MS);
-        settled_init(transfers);
+        settled_withdraw(transfers);
         state_file_init(transfers);
         directory_init(transfers);
         memcpy(transfers->role, options.role, strlen(options.role) + 1);

@@ -43,6 +43,7 @@
  *     admission.c      whether this member's disk may be used, and is still complete
  *     retirement.c     when a removed member stops being a holder
  *     ownership.c      ring changes: owned ranges, debts and holders
+ *     tidiness.c       what this store advertises for the collection of tombstones
  *     settled.c        where no old data can come back
  *     exchange.c       messages to and from other stores
  *     complete.c       publishes the complete ranges to other threads
@@ -302,10 +303,18 @@ static inline bool ownership_has_begun(const struct henge_transfers *transfers) 
     return transfers->rings.start[HENGE_RING_CURRENT] == NULL;
 }
 
+/* tidiness.c */
+/* Returns whether this store has its ranges and nothing else, and has nothing to fetch. */
+bool tidiness_is_idle(const struct henge_transfers *transfers);
+/* These set the marker's is_tidy and extent. The second needs its new digest, and returns whether
+ * it must be announced. Good news waits for delay_ns. */
+void tidiness_begin(struct henge_transfers *transfers, struct marker *marker);
+bool tidiness_mark(struct henge_transfers *transfers, struct marker *marker, uint64_t delay_ns);
+
 /* settled.c */
-void settled_init(struct henge_transfers *transfers);
 /* Returns whether the peer keeps every range from being settled. */
 bool settled_waits_for(const struct henge_transfers *transfers, const struct store_peer *peer);
+/* Nothing is settled for another keep_ms. Call this at the start, too. */
 void settled_withdraw(struct henge_transfers *transfers);
 void settled_step(struct henge_transfers *transfers);
 
@@ -377,6 +386,8 @@ enum henge_status own_marker_begin(struct henge_transfers *transfers);
 bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook);
 /* Returns how long this member waits after a ring change. A joining member does not. */
 uint64_t own_marker_delay_ns(const struct henge_transfers *transfers);
+/* Returns from when it announces the digest of its next ranges. */
+uint64_t own_marker_digest_ns(const struct henge_transfers *transfers);
 bool own_marker_shows_majority(const struct henge_transfers *transfers);
 
 /* progress.c */

@@ -17,7 +17,7 @@ henge_unit_test(test_places TIER ci
     LINK transfers simulation)
 set(quorum_sources test_creation.c test_departures.c test_directories.c test_usable_copies.c
     test_cost.c
-    test_old_disks.c test_quorum_writes.c test_retirement.c test_votes.c stores.c
+    test_old_disks.c test_quorum_writes.c test_retirement.c test_tidiness.c test_votes.c stores.c
     ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
 henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transfers simulation)
 
@@ -45,6 +45,9 @@ if(HENGE_SANITIZE STREQUAL "")
     henge_mutant_test(quorum RETIRED_BEFORE_REFILL retirement/a_removal_alone)
     henge_mutant_test(quorum RETIRED_DISK_READMITTED old_disks/a_retired_disk)
     henge_mutant_test(quorum SETTLED_IGNORES_HOLDERS old_disks/nothing_is_settled)
+    henge_mutant_test(quorum SETTLED_IGNORES_EXTENT tidiness/a_former_owner)
+    henge_mutant_test(quorum SETTLED_IGNORES_OWNERS tidiness/a_stalled_owner)
+    henge_mutant_test(quorum FETCH_CONCEALED tidiness/a_fetch_is_advertised)
     henge_mutant_test(quorum STALLED_STORE_COUNTS usable_copies/a_hung_engine)
     henge_mutant_test(quorum DEPARTURE_NEVER_WITHDRAWN departures/just_enough)
     henge_mutant_test(quorum RELEASED_WITHOUT_SUCCESSORS departures/without_await_data)

@@ -289,12 +289,12 @@ Test(old_disks, a_range_is_settled_only_while_its_owners_are_up) {
     cr_expect_eq(settled_share(0), 1);
     stores_stop(LAST);
     run(40 * SECOND);
-    cr_expect_lt(settled_share(0), 1);
-    cr_expect_gt(settled_share(0), 0);
+    const double share = settled_share(0);
+    cr_expect(share > 0 && share < 1);
     start_with_disk(LAST, 0);
     stores[LAST][0].is_stuck = true; /* its repair stays in flight */
     run(20 * SECOND);
-    cr_expect_eq(settled_share(0), 0);
+    cr_expect_eq(settled_share(0), share);
 }
 
 Test(old_disks, nothing_is_settled_while_a_former_owner_has_data) {

@@ -170,7 +170,7 @@ Test(quorum_writes, a_witness_that_was_absent_accepts_what_it_then_sees) {
     stores_stop(0);
     start_with_disk(0, 1);
     hosts[3].is_cut_off = false;
-    run(15 * SECOND);
+    run(40 * SECOND); /* a member that stays ALIVE for 30 s has seen the ring */
     stores_stop(0);
     for (int i = 1; i < 4; i++) {
         stores_stop(i);

@@ -207,7 +207,6 @@ static void open_transfers(struct engine *engine) {
                                                     .fetches_max = ENGINE_FETCHES_MAX,
                                                     .keep_ms = KEEP_MS,
                                                     .is_empty = engine->is_new,
-                                                    .omits_arrived = true,
                                                     .has_quorum_writes =
                                                         engine->options.declares_quorum,
                                                     .is_restored = is_restored};

@@ -1,0 +1,142 @@
+/* What stores gossip after a restart, a join or a drain, and which ranges stay settled. */
+#include "membership/state/record.h"
+#include "membership/state/record_marks.h"
+#include "tests/unit/transfers/quorum_stores.h"
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { SERVERS = 9, JOINER = SERVERS, ZONES = 3 };
+#define KEEP (20 * SECOND)
+
+static uint32_t versions[HOSTS_MAX];
+
+struct own_record {
+    uint32_t version;
+    uint64_t arrived, fingerprint;
+};
+
+static struct own_record own_record(int host) {
+    struct henge_reader *reader;
+    const struct henge_view *view;
+    struct henge_member self;
+    cr_assert_eq(henge_reader_create(hosts[host].node, "test", &reader), HENGE_OK);
+    henge_reader_begin(reader, &view);
+    cr_assert_eq(henge_members_by_slot(view, henge_view_self(view), &self), HENGE_OK);
+    const struct own_record record = {
+        .version = ((const struct record *)self.record)->payload_version / (MARKS_ALL + 1),
+        .arrived = strtoull(henge_member_metadata_get(&self, "henge.arrived"), NULL, 16),
+        .fingerprint = henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_NEXT))};
+    henge_reader_end(reader);
+    henge_reader_destroy(reader);
+    return record;
+}
+
+/* Returns how often the host has changed its record since the cluster formed. */
+static uint32_t updates_of(int host) {
+    return own_record(host).version - versions[host];
+}
+
+static void form_zones(void) {
+    set_removal_delay(LONG_DELAY);
+    stores_options.keep_ms = KEEP;
+    for (int i = 0; i < HOSTS_MAX; i++) {
+        (void)snprintf(hosts[i].config.zone, sizeof(hosts[i].config.zone), "z%d", i % ZONES);
+    }
+    form(SERVERS);
+    run(4 * KEEP);
+    for (int i = 0; i < SERVERS; i++) {
+        cr_assert_eq(settled_share(i), 1, "h%d", i);
+        versions[i] = own_record(i).version;
+    }
+}
+
+TestSuite(tidiness, .init = init, .fini = stores_end, .timeout = 240);
+
+Test(tidiness, a_restart_pauses_only_its_own_ranges_and_nobody_else_gossips) {
+    form_zones();
+    stores_stop(3);
+    run(2 * SECOND);
+    start_with_disk(3, 0);
+    for (uint64_t ms = 0; ms < KEEP / 2; ms += SECOND) {
+        run(SECOND);
+        cr_assert_eq(settled_share(0), 1, "members of one zone share no range");
+        cr_assert(settled_share(1) > 0 && settled_share(1) < 1);
+    }
+    run(2 * KEEP);
+    for (int i = 0; i < SERVERS; i++) {
+        cr_expect_eq(settled_share(i), 1, "h%d", i);
+        cr_expect(i == 3 || updates_of(i) == 0, "h%d", i);
+    }
+}
+
+Test(tidiness, a_join_is_gossiped_only_by_those_that_lose_ranges) {
+    form_zones();
+    start_empty(JOINER, 0);
+    run(4 * KEEP);
+    for (int i = 0; i < SERVERS; i++) {
+        cr_expect_leq(updates_of(i), i % ZONES == JOINER % ZONES ? 2 : 0, "h%d: %u", i,
+                      updates_of(i));
+        cr_expect_eq(settled_share(i), 1, "h%d", i);
+    }
+}
+
+Test(tidiness, a_drain_is_gossiped_only_by_those_that_gain_ranges) {
+    form_zones();
+    drain_and_leave(3);
+    run(4 * KEEP);
+    for (int i = 0; i < SERVERS; i++) {
+        if (i != 3) {
+            cr_expect_leq(updates_of(i), i % ZONES == 0 ? 2 : 0, "h%d: %u", i, updates_of(i));
+            cr_expect_eq(settled_share(i), 1, "h%d", i);
+        }
+    }
+}
+
+/* The present owners of the ranges that have moved are all tidy. */
+Test(tidiness, a_former_owner_pauses_the_ranges_that_it_has_yet_to_delete) {
+    form_zones();
+    stores_options.keep_ms = 10 * KEEP;
+    restart(0, 1);
+    stores_options.keep_ms = KEEP;
+    start_empty(JOINER, 0);
+    run(4 * KEEP);
+    cr_assert_eq(stores[0][0].deletes, 0);
+    cr_expect_eq(settled_share(JOINER), 0);
+    run(9 * KEEP);
+    cr_expect_eq(settled_share(JOINER), 1);
+}
+
+Test(tidiness, a_fetch_is_advertised_once_no_other_store_objects) {
+    form_zones();
+    stores_options.fetches_max = 1024; /* so that those from h0 block no others */
+    stores_stop(4);
+    stores_options.is_restored = true; /* it objects until it has handed off everything */
+    restart(8, 0);
+    stores_options.is_restored = false;
+    start_with_disk(4, 0);
+    stores[4][0].avoids_host_0 = true;
+    run(6 * KEEP);
+    cr_assert_eq(henge_transfers_waits_for(stores[2][0].transfers, NULL, 0), 0);
+    cr_expect(settled_share(2) < 1, "h4 is still fetching from h0");
+    restart(4, 0);
+    run(4 * KEEP);
+    cr_expect_eq(settled_share(2), 1);
+}
+
+Test(tidiness, a_stalled_owner_pauses_its_own_ranges) {
+    form_zones();
+    stores[3][0].is_hung = true;
+    run(KEEP);
+    cr_expect_eq(settled_share(0), 1);
+    cr_expect(settled_share(1) > 0 && settled_share(1) < 1);
+}
+
+Test(tidiness, the_value_of_henge_arrived_is_maintained_on_request) {
+    start_empty(0, -1);
+    stores_options.maintains_arrived = true;
+    start_empty(1, 0);
+    start_empty(2, 0);
+    run(20 * SECOND);
+    cr_expect_eq(own_record(0).arrived, 0);
+    cr_expect_eq(own_record(1).arrived, own_record(1).fingerprint);
+}
