@@ -9,8 +9,7 @@ void coverage_step(struct henge_transfers *transfers) {
     const struct peer_table *peers = &transfers->peers;
     bool is_mixed = transfers->unlisted.count > 0; /* the others cannot see this store's option */
     bool is_undeclared = false, is_in_debt = false;
-    for (uint32_t i = 0; i < peers->count; i++) {
-        const struct store_peer *peer = peers->all[i];
+    FOR_EACH_BUSY_PEER(peer, peers) {
         is_mixed |= peer != transfers->self && peer_lacks_option(peer);
         is_undeclared |= peer_is_in_a_ring(peer) && peer->disk.is_uncovered && peer->disk.id == 0;
         is_in_debt |= peer_is_in_a_ring(peer) && peer_is_owed(peer);

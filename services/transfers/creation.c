@@ -150,15 +150,15 @@ static struct origin_tally tally_of(const struct henge_transfers *transfers, uin
 /* Returns a member of the store that prevails, or NULL if that is this member's own. */
 static const struct store_peer *find_better(const struct henge_transfers *transfers) {
     const uint64_t own = transfers->creation.origin;
-    struct origin_tally best = tally_of(transfers, own);
+    struct origin_tally best = {.origin = own};
     const struct store_peer *found = NULL;
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        const struct store_peer *peer = transfers->peers.all[i];
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
         const uint64_t origin = peer->marker.origin;
         if (peer == transfers->self || !peer->is_up || origin == ORIGIN_NONE || origin == own ||
             origin == best.origin) {
             continue;
         }
+        best = found != NULL ? best : tally_of(transfers, own); /* only once there is a rival */
         const struct origin_tally tally = tally_of(transfers, origin);
         if (origin_prevails(&tally, &best)) {
             best = tally;

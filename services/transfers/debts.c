@@ -12,6 +12,7 @@ enum { SWEEP_BATCH = 16 };
 
 /* Fetches that the peer has begun so far no longer count. */
 static void renew_offers(struct henge_transfers *transfers, struct store_peer *peer) {
+    peer_table_touch(&transfers->peers, peer);
     peer->serial = clock_advance(transfers);
     peer->offer_ns = peer->offer_wait_ns = 0;
     schedule_add(&transfers->schedule, CHORE_FIND_UNCONTESTED);
@@ -86,23 +87,23 @@ static bool add_owed_all(struct henge_transfers *transfers) {
     if (transfers->debts.is_sweeping && transfers->now_ns < transfers->debts.sweep_ns) {
         return true;
     }
-    for (uint32_t i = 0; i < peers->count && !has_more; i++) {
-        if (peers->all[i]->is_owed_all && peers->all[i]->is_up &&
-            !peer_is_in_a_ring(peers->all[i])) {
-            peers->all[i]->is_owed_all = false;
-        } else if (peers->all[i]->is_owed_all && peers->all[i]->is_up) {
+    FOR_EACH_BUSY_PEER(peer, peers) {
+        if (peer->is_owed_all && peer->is_up && !peer_is_in_a_ring(peer)) {
+            peer->is_owed_all = false;
+        } else if (peer->is_owed_all && peer->is_up) {
             has_more = transfers->debts.is_sweeping && transfers->clock - since == SWEEP_BATCH;
-            if (!has_more) {
-                renew_offers(transfers, peers->all[i]);
+            if (has_more) {
+                break;
             }
+            renew_offers(transfers, peer);
         }
     }
     if (transfers->clock > since &&
         !for_each_piece(transfers, &transfers->holdings.stored, owe_batch, &since)) {
         return false;
     }
-    for (uint32_t i = 0; i < peers->count; i++) {
-        peers->all[i]->is_owed_all &= peers->all[i]->serial <= since;
+    FOR_EACH_BUSY_PEER(peer, peers) {
+        peer->is_owed_all &= peer->serial <= since;
     }
     transfers->debts.is_sweeping = has_more;
     transfers->debts.sweep_ns = transfers->now_ns + NS_PER_S;
@@ -120,9 +121,9 @@ static bool find_uncontested(struct henge_transfers *transfers) {
     bool has_memory = transfers->debts.is_sweeping ||
                       transfers->self->state == HENGE_RING_DRAINING ||
                       ranges_unite(result, memory, &transfers->holdings.complete);
-    for (uint32_t i = 0; has_memory && result->count > 0 && i < transfers->peers.count; i++) {
-        const struct ranges *debt = &transfers->peers.all[i]->debt;
-        for (uint32_t k = 0; has_memory && k < debt->count; k++) {
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
+        const struct ranges *debt = &peer->debt;
+        for (uint32_t k = 0; has_memory && result->count > 0 && k < debt->count; k++) {
             has_memory = ranges_add_part(&contested, memory, debt->all[k], &owed) &&
                          ranges_add_part(&owed, memory, debt->all[k], result);
         }

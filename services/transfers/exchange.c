@@ -209,6 +209,7 @@ void exchange_receive(struct henge_transfers *transfers, const struct store_note
         peer->generation != note->generation) {
         return;
     }
+    peer_table_touch(&transfers->peers, peer);
     if (header.kind == STORE_MARKERS) {
         roster_take_markers(transfers, peer, &header, &reader);
         return;
@@ -276,8 +277,7 @@ static void send_offer(struct henge_transfers *transfers, struct store_peer *pee
 /* Inquiries do not wait for a peer that is silent, so something else must notice its recovery. */
 static void ask_silent(struct henge_transfers *transfers) {
     struct message message;
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        const struct store_peer *peer = transfers->peers.all[i];
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
         if (peer->source.asked_ns != 0 && transfers->now_ns - peer->source.asked_ns >= MISSING_NS &&
             peer_is_paired(peer)) {
             message_start(&message, transfers, peer, STORE_ASK);
@@ -329,13 +329,12 @@ void exchange_confirm_clear(struct henge_transfers *transfers) {
 uint64_t exchange_step(struct henge_transfers *transfers) {
     const uint64_t now_ns = transfers->now_ns;
     uint64_t next_ns = TIME_NEVER;
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        struct store_peer *peer = transfers->peers.all[i];
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
         if (peer == transfers->self || !peer->is_up) {
             continue;
         }
         if (transfers->outgoing.count >= OUTGOING_MAX) {
-            return now_ns;
+            break;
         }
         if (peer->lacks_markers) {
             next_ns = time_earlier(next_ns, request_markers(transfers, peer));
@@ -358,10 +357,15 @@ uint64_t exchange_step(struct henge_transfers *transfers) {
             source_forget_offers(&peer->source, &transfers->memory);
         }
     }
+    if (transfers->outgoing.count >= OUTGOING_MAX) {
+        return now_ns;
+    }
     if (now_ns >= transfers->exchange.missing_ns) {
         transfers->exchange.missing_ns = now_ns + MISSING_NS;
         ask_silent(transfers);
-        ask_about_missing(transfers);
+        if (needs_confirmation(transfers) || peer_table_has_missing(&transfers->peers)) {
+            ask_about_missing(transfers);
+        }
     }
     return time_earlier(next_ns, inquiries_ask(transfers));
 }

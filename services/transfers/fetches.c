@@ -303,10 +303,13 @@ bool fetch_arrived(struct henge_transfers *transfers, struct fetch *fetch) {
     }
     for (uint32_t i = 0; i < plan->candidates_count; i++) {
         struct store_peer *peer = candidate_peer(transfers, &plan->candidates[i]);
-        if (peer != NULL && peer->source.serial == plan->candidates[i].serial &&
-            has_received(fetch, &plan->candidates[i]) &&
-            !(source_arrived(&peer->source, memory, plan->range) &&
-              peer_table_remove_holds(&transfers->peers, peer, plan->range))) {
+        if (peer == NULL || peer->source.serial != plan->candidates[i].serial ||
+            !has_received(fetch, &plan->candidates[i])) {
+            continue;
+        }
+        peer_table_touch(&transfers->peers, peer);
+        if (!source_arrived(&peer->source, memory, plan->range) ||
+            !peer_table_remove_holds(&transfers->peers, peer, plan->range)) {
             return false;
         }
     }
@@ -359,14 +362,16 @@ static bool is_inquiring(const struct henge_transfers *transfers) {
 }
 
 /* The holders are served round-robin, which spreads the load. */
-static struct store_peer *find_offer(const struct henge_transfers *transfers, uint32_t *index_out) {
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        *index_out = (transfers->fetches.next_source + i) % transfers->peers.count;
-        if (transfers->peers.all[*index_out]->source.wanted.count > 0) {
-            return transfers->peers.all[*index_out];
+static struct store_peer *find_offer(const struct henge_transfers *transfers) {
+    const uint32_t start = transfers->fetches.next_source % transfers->peers.count;
+    struct store_peer *first = NULL;
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
+        if (peer->source.wanted.count > 0 && peer->index >= start) {
+            return peer;
         }
+        first = first == NULL && peer->source.wanted.count > 0 ? peer : first;
     }
-    return NULL;
+    return first;
 }
 
 /* Takes from the end of the set, where removal is cheap. Returns false if out of memory. */
@@ -387,15 +392,14 @@ static bool plan_handoff(struct henge_transfers *transfers, struct store_peer *p
 /* Fills come first, because they restore redundancy. Degraded ones come last, because the
  * application may keep them open until a dead holder returns. Returns false if there is no work. */
 static bool take_plan(struct henge_transfers *transfers, bool is_last_place, struct plan *plan) {
-    uint32_t index;
     struct inquiry *inquiry = find_ready(transfers, false);
-    struct store_peer *peer = inquiry == NULL ? find_offer(transfers, &index) : NULL;
+    struct store_peer *peer = inquiry == NULL ? find_offer(transfers) : NULL;
     /* The last free slot is reserved for a fill whose answers are in flight. */
     if (peer != NULL && is_last_place && is_inquiring(transfers)) {
         return false;
     }
     if (peer != NULL) {
-        transfers->fetches.next_source = index + 1;
+        transfers->fetches.next_source = peer->index + 1;
         return plan_handoff(transfers, peer, plan);
     }
     inquiry = inquiry != NULL ? inquiry : find_ready(transfers, true);
@@ -411,7 +415,6 @@ static struct fetch *find_victim(struct henge_transfers *transfers) {
     struct fetch *degraded = NULL;
     struct fetch *handoff = NULL;
     bool is_filling = false;
-    uint32_t index;
     for (uint32_t i = 0; i < transfers->fetches_max; i++) {
         struct fetch *fetch = &transfers->fetches.all[i];
         degraded = fetch->plan.is_degraded ? fetch : degraded;
@@ -426,7 +429,7 @@ static struct fetch *find_victim(struct henge_transfers *transfers) {
     if (find_ready(transfers, false) != NULL) {
         return degraded != NULL ? degraded : handoff;
     }
-    return find_offer(transfers, &index) != NULL && !is_inquiring(transfers) ? degraded : NULL;
+    return find_offer(transfers) != NULL && !is_inquiring(transfers) ? degraded : NULL;
 }
 
 bool fetches_next(struct henge_transfers *transfers, struct henge_transfer_event *event) {

@@ -58,8 +58,7 @@ struct tally {
 /* A member outside the ring may hold data or, if it is clear, at least know which members do. */
 static void add_outsiders(const struct henge_transfers *transfers, struct inquiry *inquiry,
                           bool is_clear, struct tally *tally) {
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        const struct store_peer *peer = transfers->peers.all[i];
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
         if (peer_is_paired(peer) && !peer->is_in_ring[HENGE_RING_CURRENT] &&
             peer->marker.is_clear == is_clear) {
             add_candidate(transfers, inquiry, peer);
@@ -141,6 +140,7 @@ static bool awaits_handoffs(struct henge_transfers *transfers, const struct plan
         if (peer != NULL && (candidate->flags & (ANSWER_OWED | ANSWER_SHARED)) == ANSWER_OWED &&
             candidate->serial == peer->source.serial &&
             !ranges_have(&peer->source.fetched, plan->range)) {
+            peer_table_touch(&transfers->peers, peer);
             source_want(&peer->source, &transfers->memory, plan->range);
             awaits = true;
         }
@@ -339,6 +339,7 @@ static void send_questions(struct henge_transfers *transfers, struct store_peer 
         }
     }
     message_flush(&message);
+    peer_table_touch(&transfers->peers, peer);
     source_asked(&peer->source, transfers->now_ns);
 }
 

@@ -13,9 +13,10 @@
 enum { PROGRESS_STEP_PERCENT = 10 };
 
 static struct outlook outlook_of(const struct henge_transfers *transfers) {
-    struct outlook outlook = {.is_steady = true};
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        const struct store_peer *peer = transfers->peers.all[i];
+    struct outlook outlook = {
+        .is_steady = true,
+        .has_next = henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]) > 0};
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
         const bool is_waiting = is_waited_for(transfers, peer);
         const bool was_complete =
             peer->is_up && peer->marker.digest == peer_digest(peer) && !peer_is_owed(peer);
@@ -23,7 +24,6 @@ static struct outlook outlook_of(const struct henge_transfers *transfers) {
         outlook.is_moving |= is_waiting && !(peer->lacks_markers && was_complete);
         outlook.is_in_debt |= peer->is_in_ring[HENGE_RING_NEXT] && peer_is_owed(peer);
         outlook.is_steady &= peer_is_steady(peer);
-        outlook.has_next |= peer->is_in_ring[HENGE_RING_NEXT];
     }
     return outlook;
 }

@@ -3,6 +3,8 @@
 #include "base/hash.h"
 #include <stdio.h>
 
+enum { WORD_BITS = 64 };
+
 struct peer_table peer_table_of(struct memory *memory) {
     return (struct peer_table){.memory = memory, .by_id = map_of(memory, HENGE_MEMORY_CORE)};
 }
@@ -12,6 +14,8 @@ void peer_table_deinit(struct peer_table *peers) {
         peer_table_remove(peers, peers->count - 1);
     }
     memory_release(peers->memory, peers->all, peers->capacity * sizeof(struct store_peer *),
+                   HENGE_MEMORY_CORE);
+    memory_release(peers->memory, peers->busy, peers->busy_capacity * sizeof(*peers->busy),
                    HENGE_MEMORY_CORE);
     map_deinit(&peers->by_id);
 }
@@ -26,7 +30,10 @@ struct store_peer *peer_table_get(struct peer_table *peers, const char *name) {
     struct store_peer *peer = peer_table_find(peers, id);
     if (peer != NULL || !map_reserve(&peers->by_id) ||
         !memory_grow_array(peers->memory, &peers->all, &peers->capacity, peers->count, UINT32_MAX,
-                           sizeof(struct store_peer *), HENGE_MEMORY_CORE)) {
+                           sizeof(struct store_peer *), HENGE_MEMORY_CORE) ||
+        !memory_grow_array(peers->memory, &peers->busy, &peers->busy_capacity,
+                           peers->count / WORD_BITS, UINT32_MAX, sizeof(*peers->busy),
+                           HENGE_MEMORY_CORE)) {
         return peer;
     }
     peer = memory_alloc_zeroed(peers->memory, sizeof(*peer), HENGE_MEMORY_CORE);
@@ -34,9 +41,44 @@ struct store_peer *peer_table_get(struct peer_table *peers, const char *name) {
         peer->id = id;
         (void)snprintf(peer->name, sizeof(peer->name), "%s", name);
         (void)map_set(&peers->by_id, id, peers->count);
-        peers->all[peers->count++] = peer;
+        peer->index = peers->count++;
+        peers->all[peer->index] = peer;
+        peer_table_touch(peers, peer);
     }
     return peer;
+}
+
+void peer_table_touch(struct peer_table *peers, const struct store_peer *peer) {
+    peers->busy[peer->index / WORD_BITS] |= UINT64_C(1) << peer->index % WORD_BITS;
+}
+
+void peer_table_touch_all(struct peer_table *peers) {
+    for (uint32_t i = 0; i < peers->count; i++) {
+        peer_table_touch(peers, peers->all[i]);
+    }
+}
+
+void peer_table_rest(struct peer_table *peers, const struct store_peer *peer) {
+    peers->busy[peer->index / WORD_BITS] &= ~(UINT64_C(1) << peer->index % WORD_BITS);
+}
+
+struct store_peer *peer_table_busy_from(const struct peer_table *peers, uint32_t index) {
+    for (; index < peers->count; index += WORD_BITS - index % WORD_BITS) {
+        const uint64_t bits = peers->busy[index / WORD_BITS] >> index % WORD_BITS;
+        if (bits != 0) {
+            return peers->all[index + (uint32_t)__builtin_ctzll(bits)];
+        }
+    }
+    return NULL;
+}
+
+bool peer_table_has_missing(const struct peer_table *peers) {
+    FOR_EACH_BUSY_PEER(peer, peers) {
+        if (peer_is_missing(peer)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool peer_table_add_holds(struct peer_table *peers, struct store_peer *peer, struct range range) {
@@ -108,8 +150,12 @@ const struct store_peer *holder_walk_next(struct holder_walk *walk) {
 
 void peer_table_remove(struct peer_table *peers, uint32_t index) {
     struct store_peer *peer = peers->all[index];
-    peers->all[index] = peers->all[--peers->count];
-    *map_find(&peers->by_id, peers->all[index]->id) = index;
+    struct store_peer *last = peers->all[--peers->count];
+    peer_table_touch(peers, peer);
+    peer_table_rest(peers, last);
+    last->index = index;
+    peers->all[index] = last;
+    *map_find(&peers->by_id, last->id) = index;
     (void)map_remove(&peers->by_id, peer->id);
     source_forget_offers(&peer->source, peers->memory);
     ranges_clear(&peer->holds, peers->memory);

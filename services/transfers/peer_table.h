@@ -19,7 +19,8 @@ struct requested_markers {
 };
 
 struct store_peer {
-    uint64_t id; /* hash of the name */
+    uint64_t id;    /* hash of the name */
+    uint32_t index; /* in the table */
     char name[HENGE_NAME_BYTES];
 
     /* roster.c: these fields come from the view. */
@@ -81,6 +82,8 @@ struct peer_table {
     uint32_t count, capacity;
     struct map by_id;
     struct store_peer *holders; /* a list that includes every peer whose `holds` is not empty */
+    uint64_t *busy; /* a bit for each index, which is clear only for a quiet peer (quiet.c) */
+    uint32_t busy_capacity;
 };
 
 struct peer_table peer_table_of(struct memory *memory);
@@ -90,6 +93,20 @@ struct store_peer *peer_table_find(const struct peer_table *peers, uint64_t id);
 struct store_peer *peer_table_get(struct peer_table *peers, const char *name);
 /* The last peer takes the index of the removed one. */
 void peer_table_remove(struct peer_table *peers, uint32_t index);
+
+/* Makes the peer busy, as a new one is. Call this with any change that may end its being quiet. */
+void peer_table_touch(struct peer_table *peers, const struct store_peer *peer);
+void peer_table_touch_all(struct peer_table *peers);
+/* The peer is quiet. */
+void peer_table_rest(struct peer_table *peers, const struct store_peer *peer);
+/* Returns the first busy peer from this index on, or NULL. */
+struct store_peer *peer_table_busy_from(const struct peer_table *peers, uint32_t index);
+bool peer_table_has_missing(const struct peer_table *peers);
+
+/* The body may touch or rest any peer, but must remove none. */
+#define FOR_EACH_BUSY_PEER(peer, peers)                                                            \
+    for (struct store_peer *peer = peer_table_busy_from(peers, 0); (peer) != NULL;                 \
+         (peer) = peer_table_busy_from(peers, (peer)->index + 1))
 
 /* Adds the range to `holds`, and the peer to the list of holders. Returns false if out of
  * memory. */

@@ -176,8 +176,8 @@ static void give_output(struct henge_transfers *transfers, uint32_t rings_releas
 
 /* Once all owners have been complete for keep_ms, the former owners that are up have handed off. */
 static void forget_former_owners(struct henge_transfers *transfers) {
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        struct store_peer *peer = transfers->peers.all[i];
+    for (struct store_peer *peer = transfers->peers.holders; peer != NULL;
+         peer = peer->next_holder) {
         if (peer->is_up && peer->holds.count > 0 && peer->source.wanted.count == 0) {
             peer_table_clear_holds(&transfers->peers, peer);
             schedule_scan(&transfers->schedule);
@@ -283,6 +283,7 @@ static uint64_t step(struct henge_transfers *transfers, bool is_soon) {
     decide(transfers, &outlook);
     departure_step(transfers);
     report_step(transfers);
+    quiet_step(transfers);
     is_soon |= transfers->progress.may_fetch && !transfers->inquiries.is_planned &&
                transfers->inquiries.can_open;
     return time_earlier(time_earlier(exchange_ns, disk_ns), next_time(transfers, is_soon));

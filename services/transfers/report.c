@@ -196,9 +196,9 @@ static void report_handoffs(struct henge_transfers *transfers) {
     const struct store_peer *first = NULL;
     uint32_t count = 0;
     const bool may_be_stalled = !transfers->debts.serves_all && transfers->release.is_quiesced;
-    for (uint32_t i = 0; may_be_stalled && i < transfers->peers.count; i++) {
-        if (is_unserved(transfers, transfers->peers.all[i]) && count++ == 0) {
-            first = transfers->peers.all[i];
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
+        if (may_be_stalled && is_unserved(transfers, peer) && count++ == 0) {
+            first = peer;
         }
     }
     if (count == 0 || transfers->reports.unserved_ns == 0) {

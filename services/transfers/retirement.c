@@ -127,8 +127,7 @@ void retirement_take_fate(struct henge_transfers *transfers, struct store_peer *
 static struct store_peer *choose_candidate(const struct henge_transfers *transfers) {
     struct store_peer *chosen = NULL;
     const uint64_t turn = transfers->now_ns / TURN_NS;
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        struct store_peer *peer = transfers->peers.all[i];
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
         if (is_candidate(peer) &&
             (chosen == NULL || hash64_pair(peer->id, turn) < hash64_pair(chosen->id, turn))) {
             chosen = peer;
@@ -197,8 +196,7 @@ static bool is_worth_asking(const struct henge_transfers *transfers) {
 
 /* A member may have returned without a check, or passed one that this store had no part in. */
 static void notify_returned(struct henge_transfers *transfers) {
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        const struct store_peer *peer = transfers->peers.all[i];
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
         const bool is_outdated = peer_is_superseded(peer) || (peer->marker.disk == peer->disk.id &&
                                                               peer->disk.fate != FATE_HOLDER);
         if (is_outdated && peer_is_paired(peer) && peer->marker.standing == STANDING_TRUSTED) {

@@ -22,6 +22,7 @@ static void holders_changed(struct henge_transfers *transfers) {
 
 /* The peer may have missed writes or lost its data, so its receipts have expired. */
 static void interrupt(struct henge_transfers *transfers, struct store_peer *peer) {
+    peer_table_touch(&transfers->peers, peer);
     peer->lifetime++;
     source_interrupt(&peer->source, &transfers->memory);
     if (!MUTANT(RETURNS_WITHOUT_FETCHING)) {
@@ -62,6 +63,7 @@ void roster_note(struct henge_transfers *transfers, const struct store_note *not
 }
 
 void roster_rings_changed(struct henge_transfers *transfers) {
+    peer_table_touch_all(&transfers->peers);
     transfers->roster.is_departing &= !transfers->self->is_in_ring[HENGE_RING_NEXT];
     schedule_scan(&transfers->schedule);
 }
@@ -76,6 +78,7 @@ void roster_origin_changed(struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         classify(transfers, transfers->peers.all[i]);
     }
+    peer_table_touch_all(&transfers->peers);
     transfers->roster.own_stores = UINT64_MAX; /* the next scan reads every member again */
     schedule_scan(&transfers->schedule);
     roster_publish_majority(transfers);
@@ -216,6 +219,7 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     const bool has_data = peer_is_in_a_ring(peer) || peer->holds.count > 0;
     const bool was_paired = peer->marker.instance != 0;
     const bool was_readable = peer_is_readable(peer), was_void = peer_is_void(peer);
+    peer_table_touch(&transfers->peers, peer);
     if (has_restarted || has_new_store || (peer->is_up && !is_up)) {
         interrupt(transfers, peer);
     } else if (peer->is_up != is_up || was_paired != (marker != NULL)) {
@@ -354,8 +358,9 @@ static bool take_members(struct henge_transfers *transfers, const struct henge_v
         if (member.is_self) {
             continue;
         }
-        if (peer != NULL) {
+        if (peer != NULL && peer->is_suspect != (member.status == HENGE_SUSPECT)) {
             peer->is_suspect = member.status == HENGE_SUSPECT;
+            peer_table_touch(&transfers->peers, peer);
         }
         if (peer != NULL && peer->is_up && member.status <= HENGE_SUSPECT && pairs_as_before &&
             peer->generation == member.generation &&

@@ -39,30 +39,29 @@ bool settled_waits_for(const struct henge_transfers *transfers, const struct sto
 
 /* Returns since when every store has been confined and this one idle, or TIME_NEVER. */
 static uint64_t calm_since(const struct henge_transfers *transfers) {
-    bool is_calm = sees_majority(transfers) && !transfers->roster.is_pending;
-    for (uint32_t i = 0; is_calm && i < transfers->peers.count; i++) {
-        is_calm = !settled_waits_for(transfers, transfers->peers.all[i]);
+    if (!sees_majority(transfers) || transfers->roster.is_pending) {
+        return TIME_NEVER;
+    }
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
+        if (settled_waits_for(transfers, peer)) {
+            return TIME_NEVER;
+        }
     }
     const uint64_t since_ns = time_earlier(transfers->settling.calm_ns, transfers->now_ns);
-    return is_calm ? time_later(since_ns, transfers->rings.changed_ns) : TIME_NEVER;
+    return time_later(since_ns, transfers->rings.changed_ns);
 }
 
-static bool has_lasted(const struct henge_transfers *transfers, uint64_t since_ns) {
-    return since_ns != TIME_NEVER && transfers->now_ns - since_ns >= transfers->release.keep_ns;
-}
-
-/* Returns a hash of the members that have been ready for long enough. Never 0. */
+/* Returns a hash of the members that have not been ready for long enough. Never 0. */
 static uint64_t watch_owners(struct henge_transfers *transfers) {
     uint64_t owners = 0;
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        struct store_peer *peer = transfers->peers.all[i];
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
         if (!is_ready(transfers, peer)) {
             peer->ready.since_ns = TIME_NEVER;
         } else if (peer->ready.since_ns == TIME_NEVER || peer->ready.lifetime != peer->lifetime) {
             peer->ready.since_ns = transfers->now_ns;
         }
         peer->ready.lifetime = peer->lifetime;
-        owners += has_lasted(transfers, peer->ready.since_ns) ? peer->id : 0;
+        owners += has_lasted(transfers, peer->ready.since_ns) ? 0 : peer->id;
     }
     return owners | 1;
 }

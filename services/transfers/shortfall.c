@@ -36,11 +36,12 @@ struct shortfall shortfall_of(const struct henge_transfers *transfers) {
     if (ranges_include(&transfers->holdings.complete, owned)) {
         return shortfall;
     }
+    const bool may_be_blocked = peer_table_has_missing(&transfers->peers);
     for (uint64_t from = 0;
          ranges_find_difference(owned, &transfers->holdings.complete, from, &range);
          from = range.last + 1) {
         missing += size_of(range);
-        if (shortfall.blocker == NULL) {
+        if (may_be_blocked && shortfall.blocker == NULL) {
             shortfall.blocker = find_blocker(transfers, range);
         }
         if (range.last == UINT64_MAX) {

@@ -40,8 +40,7 @@ struct survey {
 
 static struct survey survey_of(const struct henge_transfers *transfers) {
     struct survey survey = {0};
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        const struct store_peer *peer = transfers->peers.all[i];
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
         const bool is_owed = peer->is_up && peer_is_owed(peer);
         survey.has_objection |= peer != transfers->self && peer_is_paired(peer) &&
                                 peer->extent == 0 && !peer_is_void(peer);

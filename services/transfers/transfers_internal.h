@@ -30,6 +30,7 @@
  * rest by calling its owner. A driver calls only those listed before it:
  *
  *     owners.c         looks up the owners of ranges
+ *     quiet.c          which peers a poll can skip
  *     debts.c          what each owner has yet to fetch from this member
  *     outgoing.c       builds datagrams
  *     witness.c        what has become of the other members' disks
@@ -110,6 +111,16 @@ static inline bool may_be_pending(const struct henge_transfers *transfers,
                                   const struct owners *owners, const struct store_peer *peer) {
     return transfers->replicas > 2 && owners->count > 0 && !owners_have(owners, peer) &&
            peer->is_in_ring[HENGE_RING_NEXT] && !peer_is_steady(peer);
+}
+
+/* quiet.c */
+bool peer_is_quiet(const struct henge_transfers *transfers, const struct store_peer *peer);
+/* Call this at the end of a poll. */
+void quiet_step(struct henge_transfers *transfers);
+
+/* Returns whether keep_ms has passed since then, which may be TIME_NEVER. */
+static inline bool has_lasted(const struct henge_transfers *transfers, uint64_t since_ns) {
+    return since_ns != TIME_NEVER && transfers->now_ns - since_ns >= transfers->release.keep_ns;
 }
 
 /* debts.c. The context of the two visitors is the new pair of rings. */

@@ -28,6 +28,9 @@ static void verify_peers(const struct henge_transfers *transfers) {
         const struct store_peer *peer = transfers->peers.all[i];
         in_ring[HENGE_RING_CURRENT] += peer->is_in_ring[HENGE_RING_CURRENT];
         in_ring[HENGE_RING_NEXT] += peer->is_in_ring[HENGE_RING_NEXT];
+        ASSERT(peer->index == i);
+        ASSERT(peer_table_busy_from(&transfers->peers, i) == peer ||
+               peer_is_quiet(transfers, peer));
         ASSERT(peer->holds.count == 0 || peer->is_listed_holder);
         ASSERT(peer->disk.counter == 0 || peer->disk.id != 0);
         ASSERT(peer->serial <= transfers->clock);

@@ -34,6 +34,7 @@ bool witness_move(struct henge_transfers *transfers, struct store_peer *peer, st
         (!is_loss && is_watching(peer))) {
         return true;
     }
+    peer_table_touch(&transfers->peers, peer);
     peer->disk.watching_ns = transfers->now_ns;
     peer->disk.saw_lapses = peer->is_up && (peer->disk.saw_lapses || peer->disk.lapsed.count == 0);
     peer->disk.is_updated &= !is_loss;
@@ -60,6 +61,7 @@ void witness_resume(struct henge_transfers *transfers) {
 }
 
 void witness_abstain(struct henge_transfers *transfers, struct store_peer *peer) {
+    peer_table_touch(&transfers->peers, peer);
     ranges_clear(&peer->disk.lapsed, &transfers->memory);
     peer->disk.generation = 0;
     peer->disk.missed_lapses = false;
@@ -166,8 +168,7 @@ static bool has_caught_up(const struct store_peer *peer) {
 }
 
 void witness_step(struct henge_transfers *transfers) {
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        struct store_peer *peer = transfers->peers.all[i];
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
         peer->disk.saw_lapses &= !is_known_dead(transfers, peer);
         if (peer->disk.id == 0 || !is_watching(peer)) {
             peer->disk.watching_ns = transfers->now_ns;

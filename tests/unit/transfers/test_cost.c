@@ -1,4 +1,5 @@
 /* tests/unit/transfers/test_cost.c - the fetches and the saves that a change costs. */
+#include "services/transfers/state.h"
 #include "tests/unit/transfers/quorum_stores.h"
 #include <sys/stat.h>
 
@@ -189,4 +190,26 @@ Test(cost, a_member_that_has_reported_its_ranges_keeps_them_in_a_crash) {
     stores[1][0].is_stuck = true;
     run(10 * SECOND);
     cr_expect_eq(state_of(1), HENGE_TRANSFERS_COMPLETE);
+}
+
+/* --- Polls --- */
+
+static uint32_t busy_peers(int host) {
+    uint32_t count = 0;
+    FOR_EACH_BUSY_PEER(peer, &stores[host][0].transfers->peers) {
+        count += peer != stores[host][0].transfers->self;
+    }
+    return count;
+}
+
+Test(cost, a_poll_visits_only_the_members_that_need_attention) {
+    form(MEMBERS);
+    run(120 * SECOND);
+    cr_expect_eq(busy_peers(0), 0);
+    stores_stop(LAST);
+    run(30 * SECOND);
+    cr_expect_eq(busy_peers(0), 1);
+    start_with_disk(LAST, 0);
+    run(120 * SECOND);
+    cr_expect_eq(busy_peers(0), 0);
 }

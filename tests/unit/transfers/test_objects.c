@@ -1,9 +1,11 @@
 /* tests/unit/transfers/test_objects.c - the objects of a store, without a cluster. */
 #include "services/transfers/disk.h"
 #include "services/transfers/holdings.h"
+#include "services/transfers/peer_table.h"
 #include "services/transfers/release.h"
 #include "services/transfers/source.h"
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #define SET(first, last) (&(const struct ranges){.all = &(struct range){first, last}, .count = 1})
 
@@ -88,4 +90,25 @@ Test(objects, a_higher_serial_invalidates_what_has_been_fetched) {
     source_want(&source, &memory, range);
     cr_expect(ranges_have(&source.wanted, range) && source.unreported.count == 0);
     source_forget_offers(&source, &memory);
+}
+
+Test(objects, a_busy_peer_stays_busy_when_it_takes_another_index) {
+    enum { COUNT = 200, BUSY = 130, REMOVED = 3 };
+    struct peer_table peers = peer_table_of(&memory);
+    char name[HENGE_NAME_BYTES];
+    for (uint32_t i = 0; i < COUNT; i++) {
+        (void)snprintf(name, sizeof(name), "n%u", i);
+        const struct store_peer *peer = peer_table_get(&peers, name);
+        cr_assert_eq(peer_table_busy_from(&peers, i), peer);
+        peer_table_rest(&peers, peer);
+    }
+    cr_expect_null(peer_table_busy_from(&peers, 0));
+    const struct store_peer *last = peers.all[COUNT - 1];
+    peer_table_touch(&peers, last);
+    peer_table_touch(&peers, peers.all[BUSY]);
+    peer_table_remove(&peers, REMOVED);
+    cr_expect_eq(peer_table_busy_from(&peers, 0), last);
+    cr_expect_eq(peer_table_busy_from(&peers, last->index + 1), peers.all[BUSY]);
+    cr_expect_null(peer_table_busy_from(&peers, BUSY + 1));
+    peer_table_deinit(&peers);
 }
