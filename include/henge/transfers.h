@@ -293,10 +293,11 @@ henge_transfers_get_state(const struct henge_transfers *transfers);
  * henge_node_has_majority). A member that is down stays known until it is evicted or has handed off
  * its data, and across restarts if there is a data_dir. A node that knows of no other member is its
  * own majority, but one that is still fetching the member list has none, nor has one that waits for
- * henge_transfers_initialize. Use it to refuse requests
- * on the minority side of a partition. It is not a fence: it follows failure detection, and the
- * majority may change its ring first. With has_quorum_writes on all members, only the owners count,
- * as for henge_node_has_majority. Any thread, until henge_transfers_destroy. [wait-free] */
+ * henge_transfers_initialize or, with has_quorum_writes, for a new store's ring. Use it to refuse
+ * requests on the minority side of a partition. It is not a fence: it follows failure detection,
+ * and the majority may change its ring first. With has_quorum_writes on all members, only the
+ * owners count, as for henge_node_has_majority. Any thread, until henge_transfers_destroy.
+ * [wait-free] */
 HENGE_PUBLIC bool henge_transfers_sees_majority(const struct henge_transfers *transfers);
 
 /* Returns how many members of the next ring are waited for, and writes the slots of the first

@@ -12,7 +12,7 @@ void creation_restore(struct henge_transfers *transfers, uint64_t origin) {
     transfers->creation.origin = origin;
 }
 
-/* With quorum writes, a member serves only with a majority, and has none outside a store. */
+/* With quorum writes, a member serves only with a majority, and a blank one has none. */
 void creation_begin(struct henge_transfers *transfers,
                     const struct henge_transfers_options *options) {
     transfers->creation.is_blank = options->has_quorum_writes && !belongs_to_store(transfers) &&
@@ -21,7 +21,6 @@ void creation_begin(struct henge_transfers *transfers,
 
 static void set_origin(struct henge_transfers *transfers, uint64_t origin) {
     transfers->creation.origin = origin;
-    transfers->creation.is_blank = false;
     roster_origin_changed(transfers);
     schedule_add(&transfers->schedule, CHORE_REPLAN);
     schedule_save(&transfers->schedule);
@@ -34,10 +33,15 @@ static bool is_ring_steady(const struct henge_transfers *transfers) {
     return transfers->now_ns - transfers->rings.changed_ns >= transfers->settle_ns;
 }
 
-/* Returns whether the peer's marker shows that it has neither old keys nor a majority. */
+/* Returns whether the peer's marker shows that it has no old keys, and has never had a majority. A
+ * member that restarts or loses its majority is checked. */
 static bool seems_blank(const struct store_peer *peer) {
-    return peer_is_paired(peer) && !peer->is_suspect && peer->marker.origin == ORIGIN_NONE &&
-           peer->marker.is_covered && !peer->marker.is_restored;
+    const struct marker *marker = &peer->marker;
+    const bool is_unchecked = marker->standing == STANDING_TRUSTED && marker->checks == 0;
+    const bool has_yet_to_serve =
+        marker->missing == MARKER_NO_MAJORITY && is_unchecked && marker->digest == 0;
+    return peer_is_paired(peer) && !peer->is_suspect && marker->is_covered &&
+           !marker->is_restored && (marker->origin == ORIGIN_NONE || has_yet_to_serve);
 }
 
 /* A member that starts before the others owns the whole ring at first. But a blank disk has nothing
@@ -62,15 +66,37 @@ static void forget_earlier_rings(struct henge_transfers *transfers) {
     peer_table_prune_holders(&transfers->peers);
 }
 
-/* Entering a store turns every further ring change into debts, and no member fetches before the
+/* Founders choose their tokens in turns, and enter a store only afterwards. A peer that has entered
+ * one without a choice is configured to make none. */
+static bool expects_token_choices(const struct henge_transfers *transfers) {
+    for (uint32_t i = 0; transfers->self->has_chosen_tokens && i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        if (peer_is_paired(peer) && peer->state == HENGE_RING_JOINING && !peer->has_chosen_tokens &&
+            peer->marker.origin == ORIGIN_NONE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Once a member serves, every ring change costs handoffs, and no range becomes complete before the
  * ring is steady. So a founder waits for that. Any other member is needed for writes, and waits
  * only until it has forgotten its earlier rings. */
 static bool should_stay_blank(const struct henge_transfers *transfers) {
     const struct store_peer *self = transfers->self;
-    const bool is_founder =
-        self->state == HENGE_RING_JOINING && self->is_in_ring[HENGE_RING_CURRENT];
-    return transfers->creation.is_blank && !is_ring_steady(transfers) &&
-           (is_founder || !transfers->release.is_quiesced);
+    if (!transfers->creation.is_blank) {
+        return false;
+    }
+    if (self->state == HENGE_RING_JOINING && self->is_in_ring[HENGE_RING_CURRENT]) {
+        return !is_ring_steady(transfers) || transfers->roster.is_ring_pending ||
+               expects_token_choices(transfers);
+    }
+    return !is_ring_steady(transfers) && !transfers->release.is_quiesced;
+}
+
+static void begin_serving(struct henge_transfers *transfers) {
+    transfers->creation.is_blank = false;
+    roster_publish_majority(transfers);
 }
 
 /* --- Creating a store --- */
@@ -208,8 +234,12 @@ void creation_step(struct henge_transfers *transfers, bool is_requested) {
         }
     } else if (better == NULL) {
         create_if_configured(transfers);
-    } else if (!should_stay_blank(transfers)) {
+    } else if (!should_stay_blank(transfers)) { /* one marker then announces both changes */
         set_origin(transfers, better->marker.origin);
+    }
+    if (transfers->creation.is_blank && belongs_to_store(transfers) &&
+        !should_stay_blank(transfers)) {
+        begin_serving(transfers);
     }
 }
 

@@ -345,8 +345,11 @@ static void send_questions(struct henge_transfers *transfers, struct store_peer 
 
 uint64_t inquiries_ask(struct henge_transfers *transfers) {
     uint64_t next_ns = TIME_NEVER;
+    /* A question that is still queued has not been lost, and a repeat would lengthen the queue. */
+    const bool has_backlog = transfers->progress.has_backlog;
     for (uint32_t i = 0; i < INQUIRIES_MAX; i++) {
         struct inquiry *inquiry = &transfers->inquiries.all[i];
+        inquiry->ask_ns = has_backlog ? transfers->now_ns + ASK_NS : inquiry->ask_ns;
         for (uint32_t k = 0;
              inquiry->ask_ns <= transfers->now_ns && k < inquiry->plan.candidates_count; k++) {
             if (inquiry->plan.candidates[k].state == CANDIDATE_ASKED) {
@@ -374,13 +377,22 @@ uint64_t inquiries_ask(struct henge_transfers *transfers) {
 /* Returns false if there is no memory to remember them all. */
 static bool take_holders(struct henge_transfers *transfers, const struct store_entry *entry,
                          struct range range) {
+    /* The ring names these, and ownership.c records each as a holder when it stops doing so. */
+    struct owners owners = {.count = 0};
+    struct range owned = range;
+    if (entry->holders_count > 0) {
+        owners_add(transfers, transfers->rings.of[HENGE_RING_CURRENT], transfers->replicas, &owned,
+                   &owners);
+        owners.count = owned.last == range.last ? owners.count : 0; /* the ring has changed */
+    }
     for (uint32_t i = 0; i < entry->holders_count; i++) {
         struct store_peer *peer = peer_table_get(&transfers->peers, entry->holders[i].name);
         if (peer == NULL) {
             return false;
         }
         roster_take_holder(transfers, peer, entry->holders[i].generation);
-        if (peer == transfers->self || peer->is_out || ranges_have(&peer->holds, range)) {
+        if (peer == transfers->self || peer->is_out || owners_have(&owners, peer) ||
+            ranges_have(&peer->holds, range)) {
             continue;
         }
         if (!peer_table_add_holds(&transfers->peers, peer, range)) {

@@ -36,6 +36,7 @@ struct store_peer {
     bool is_up; /* ALIVE or SUSPECT */
     bool is_suspect;
     bool is_stalled; /* its store has stopped polling */
+    bool has_chosen_tokens;
     bool is_foreign; /* it belongs to another store (origin.h) */
     bool had_store;  /* in any generation */
     bool is_out;     /* evicted, or gone after a handoff: it holds nothing */

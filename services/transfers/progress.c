@@ -85,8 +85,9 @@ static void check_readers(struct henge_transfers *transfers) {
 }
 
 static bool may_fetch(const struct henge_transfers *transfers) {
-    return belongs_to_store(transfers) && !transfers->roster.is_pending &&
-           !disk_is_in_doubt(&transfers->disk) && !transfers->disk.must_delete &&
+    return belongs_to_store(transfers) && !transfers->creation.is_blank &&
+           !transfers->roster.is_pending && !disk_is_in_doubt(&transfers->disk) &&
+           !transfers->disk.must_delete &&
            transfers->now_ns - transfers->rings.changed_ns >= transfers->settle_ns;
 }
 
@@ -320,7 +321,8 @@ enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64
     creation_report(transfers);
     give_output(transfers, rings_released);
     transfers->progress.polled_clock = transfers->clock;
-    if (transfers->outgoing.count > 0) {
+    transfers->progress.has_backlog = transfers->outgoing.count > 0;
+    if (transfers->progress.has_backlog) {
         *next_ns_out = time_earlier(*next_ns_out, now_ns + NS_PER_MS);
     }
     schedule_sleep(&transfers->schedule, status == HENGE_OK ? *next_ns_out : 0);

@@ -169,6 +169,11 @@ void roster_own_marker(struct henge_transfers *transfers, const struct marker *m
 
 /* --- Views --- */
 
+static bool has_chosen_tokens(const struct henge_member *member) {
+    const struct record *record = member->record;
+    return record->choices_bytes > 0;
+}
+
 static void take_self(struct henge_transfers *transfers, const struct henge_view *view,
                       const struct henge_member *member) {
     struct store_peer *self = transfers->self;
@@ -204,6 +209,7 @@ static void take_self(struct henge_transfers *transfers, const struct henge_view
     transfers->roster.absences = view->absences;
     self->generation = member->generation;
     self->state = member->ring_state;
+    self->has_chosen_tokens = has_chosen_tokens(member);
     self->is_up = member->status <= HENGE_SUSPECT;
     self->scan = transfers->roster.scans;
 }
@@ -245,6 +251,7 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     peer->had_store |= marker != NULL;
     peer->generation = member->generation;
     peer->state = member->ring_state;
+    peer->has_chosen_tokens = has_chosen_tokens(member);
     peer->is_up = is_up;
     peer->is_out &= !is_up && !has_restarted;
     peer->scan = transfers->roster.scans;
@@ -386,7 +393,8 @@ static bool take_members(struct henge_transfers *transfers, const struct henge_v
             peer->request_ns = peer->request_wait_ns = 0;
         }
     }
-    transfers->roster.lacks_member = lacks_member && henge_view_is_ring_pending(view);
+    transfers->roster.is_ring_pending = henge_view_is_ring_pending(view);
+    transfers->roster.lacks_member = lacks_member && transfers->roster.is_ring_pending;
     return true;
 }
 
@@ -477,7 +485,8 @@ bool roster_reaches_owners(const struct henge_transfers *transfers) {
 
 void roster_publish_majority(struct henge_transfers *transfers) {
     const bool has_majority = (belongs_to_store(transfers) || is_in_memory(transfers)) &&
-                              transfers->roster.reaches_holders && roster_reaches_owners(transfers);
+                              !transfers->creation.is_blank && transfers->roster.reaches_holders &&
+                              roster_reaches_owners(transfers);
     /* Relaxed: nothing else is read through it. Other threads keep the line cached. */
     if (sees_majority(transfers) != has_majority) {
         atomic_store_explicit(&transfers->roster.sees_majority, has_majority, memory_order_relaxed);

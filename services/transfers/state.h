@@ -67,6 +67,7 @@ struct roster {
     uint64_t own_stores; /* hash of this node's stores, on which the pairing depends */
     uint32_t absences;
     bool has_shared_names;     /* two members have had stores of the same name */
+    bool is_ring_pending;      /* see henge_view_is_ring_pending */
     bool lacks_member;         /* a member with a weight is not in the rings yet */
     bool has_tentative_tokens; /* this member is in them, but has yet to choose its tokens */
     bool is_pending;           /* either of those */
@@ -227,6 +228,7 @@ struct progress {
     uint64_t polled_clock;  /* inquiries of later rounds have not been sent */
     uint64_t views_delayed; /* the node's counter */
     bool was_idle;          /* it had nothing to do */
+    bool has_backlog;       /* the node could not send all of its datagrams */
     bool must_retake;       /* it ran out of memory */
     bool may_fetch;
 };

@@ -61,8 +61,8 @@ static void verify_fetches(const struct henge_transfers *transfers) {
 /* Only a store makes a range complete, and only with its own members as sources. */
 static void verify_origin(const struct henge_transfers *transfers) {
     const uint64_t origin = transfers->creation.origin;
-    ASSERT(!transfers->creation.is_blank || (origin == ORIGIN_NONE && !sees_majority(transfers)));
-    ASSERT(origin != ORIGIN_NONE ||
+    ASSERT(!transfers->creation.is_blank || !sees_majority(transfers));
+    ASSERT((origin != ORIGIN_NONE && !transfers->creation.is_blank) ||
            (transfers->holdings.complete.count == 0 && !fetches_are_running(transfers)));
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];

@@ -59,6 +59,51 @@ Test(cost, so_do_founders_with_init_members) {
     expect_one_fetch_per_range();
 }
 
+Test(cost, so_do_founders_that_have_yet_to_choose_their_tokens) {
+    for (int i = 0; i < HOSTS_MAX; i++) {
+        hosts[i].config.ring_token_choices = 0;
+    }
+    for (int i = 0; i < SERVERS; i++) { /* h0 initializes the store while it is alone */
+        start_empty(i, i == 0 ? -1 : 0);
+        stores_run(20);
+    }
+    expect_one_fetch_per_range();
+}
+
+static size_t owners_seen_by(int host) {
+    struct henge_reader *reader;
+    const struct henge_view *view;
+    cr_assert_eq(henge_reader_create(hosts[host].node, "test", &reader), HENGE_OK);
+    henge_reader_begin(reader, &view);
+    const size_t count = henge_ring_members_count(henge_view_ring(view, HENGE_RING_CURRENT));
+    henge_reader_end(reader);
+    henge_reader_destroy(reader);
+    return count;
+}
+
+Test(cost, the_ring_does_not_wait_long_for_a_founder_that_is_partitioned) {
+    start_one_by_one(start_empty);
+    run(5 * SECOND);
+    cr_assert_eq(henge_transfers_initialize(stores[2][0].transfers), HENGE_OK);
+    stores[1][0].is_stuck = true;
+    run(5 * SECOND);
+    hosts[3].is_cut_off = true; /* it has announced its ranges, but never hears of h1's */
+    stores[1][0].is_stuck = false;
+    for (uint64_t id = 1; id <= stores[1][0].fetches; id++) {
+        (void)!henge_transfers_arrived(stores[1][0].transfers, id);
+    }
+    run(2 * SECOND);
+    cr_expect_eq(owners_seen_by(0), SERVERS);
+    run(15 * SECOND);
+    cr_expect_eq(owners_seen_by(0), SERVERS - 1);
+    hosts[3].is_cut_off = false;
+    run(30 * SECOND);
+    for (int i = 0; i < SERVERS; i++) {
+        cr_expect_eq(state_of(i), HENGE_TRANSFERS_COMPLETE, "h%d", i);
+        cr_expect_eq(owners_seen_by(i), SERVERS, "h%d", i);
+    }
+}
+
 Test(cost, founders_with_old_keys_hand_off_everything) {
     start_one_by_one(start_with_disk);
     run(5 * SECOND);
