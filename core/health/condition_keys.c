@@ -124,15 +124,34 @@ static struct name_list judge_owners(const struct henge_view *view, const struct
     return impaired;
 }
 
-/* Returns an upper bound on the impaired owners of one range. A rack or a zone has only one. */
-static uint32_t impaired_max(const struct henge_ring *ring, uint32_t owners, const uint8_t *copies,
-                             uint32_t impaired) {
-    uint32_t zones[HENGE_ROUTE_OWNERS_MAX], count = 0;
-    if (!ring_separates_owners(ring, owners)) {
-        return impaired;
+/* Returns how many owners have at least such a copy. */
+static uint32_t count_copies(const struct henge_ring *ring, const uint8_t *copies,
+                             enum copy least) {
+    uint32_t count = 0;
+    size_t left = henge_ring_members_count(ring);
+    for (uint32_t slot = 0; left > 0; slot++) {
+        if (henge_ring_name(ring, slot) != NULL) {
+            count += copies[slot] >= least;
+            left--;
+        }
     }
-    for (uint32_t slot = 0; impaired > 0 && count < owners; slot++) {
-        if (henge_ring_name(ring, slot) == NULL || copies[slot] == COPY_COMPLETE) {
+    return count;
+}
+
+/* Returns an upper bound on the owners of one range whose copies do not count. While a rack or a
+ * zone is down, that is one. */
+static uint32_t unusable_max(const struct henge_ring *ring, uint32_t owners,
+                             const uint8_t *copies) {
+    const uint32_t members = (uint32_t)henge_ring_members_count(ring);
+    const bool are_running = count_copies(ring, copies, COPY_EMPTY) == members;
+    const enum copy usable = are_running ? COPY_PARTIAL : COPY_COMPLETE;
+    uint32_t zones[HENGE_ROUTE_OWNERS_MAX], count = 0;
+    uint32_t left = members - count_copies(ring, copies, usable);
+    if (!ring_separates_owners(ring, owners)) {
+        return left;
+    }
+    for (uint32_t slot = 0; left > 0 && count < owners; slot++) {
+        if (henge_ring_name(ring, slot) == NULL || copies[slot] >= usable) {
             continue;
         }
         uint32_t i = 0;
@@ -141,7 +160,7 @@ static uint32_t impaired_max(const struct henge_ring *ring, uint32_t owners, con
             i++;
         }
         count += i == count;
-        impaired--;
+        left--;
     }
     return count;
 }
@@ -150,9 +169,14 @@ static struct outage outage_in(const struct henge_view *view, const struct store
                                enum henge_ring_which which, uint8_t *copies) {
     const struct henge_ring *ring = view_ring_at(view, kind->ring, which);
     const uint32_t owners = min_of((uint32_t)henge_ring_members_count(ring), kind->replicas);
+    const uint32_t needed = copies_needed(kind);
     struct outage outage = {.owners = judge_owners(view, kind, which, copies)};
-    if (owners == 0 ||
-        impaired_max(ring, owners, copies, outage.owners.count) + copies_needed(kind) <= owners) {
+    if (owners == 0 || outage.owners.count + needed <= owners ||
+        unusable_max(ring, owners, copies) + needed <= owners) {
+        return outage;
+    }
+    if (count_copies(ring, copies, COPY_PARTIAL) < needed) {
+        outage.share = 1;
         return outage;
     }
     outage.ranges_visited = henge_ring_points_count(ring);
