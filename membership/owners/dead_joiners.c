@@ -59,7 +59,7 @@ void dead_joiners_remove(const struct node_state *state, uint64_t majority_ns,
                                   ? removal_delay_ns
                                   : min_of(removal_delay_ns, node_state_settling_ns(state));
     if (joiners.count == 0 || min_of(joiners.known_ns, state->now_ns - majority_ns) < delay_ns ||
-        is_any_draining(state)) {
+        owner_removals_may_be_stale(state, majority_ns) || is_any_draining(state)) {
         return;
     }
     for (uint32_t index = 0, slot; (slot = dead_owners_next(state, &index)) != NO_SLOT;) {

@@ -39,6 +39,11 @@ static struct kept_owners count_kept(const struct node_state *state) {
     return kept;
 }
 
+bool owner_removals_may_be_stale(const struct node_state *state, uint64_t majority_ns) {
+    const uint64_t held_ns = state->now_ns - min_of(majority_ns, state->now_ns);
+    return held_ns < node_state_settling_ns(state) && count_kept(state).oldest_ns > held_ns;
+}
+
 /* How far apart the deaths of one fault can be. An exited process gets no tolerance. */
 static uint64_t fault_ns(const struct node_state *state) {
     enum { FAULT_SUSPICIONS = 2 };
@@ -120,6 +125,7 @@ void owner_removals_step(struct owner_removals *removals, struct node_state *sta
             max_of(max_of(majority_ns, removals->outage_ns), kept.inherited_ns);
         /* A router may reach both sides of a partition, and suspects may be part of an outage. */
         const bool may_remove = state->now_ns - since_ns >= delay_ns &&
+                                !owner_removals_may_be_stale(state, majority_ns) &&
                                 (state->table.slots[0].owns_keys || MUTANT(REMOVED_BY_ROUTER)) &&
                                 !are_too_many_down(kept.vacant + live.suspect, owners);
         const bool is_forced = MUTANT(REMOVED_IN_MINORITY) || MUTANT(REMOVALS_UNBOUNDED);

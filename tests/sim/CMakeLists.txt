@@ -56,6 +56,8 @@ henge_seeds(seeds 300)
 henge_sim_test(sim_swarm TIER ci PROGRAM henge_sim ARGUMENTS --swarm --seeds ${seeds} --shrink 20)
 henge_sim_test(sim_saved_removal TIER ci PROGRAM henge_sim
     ARGUMENTS --scenario ${CMAKE_CURRENT_SOURCE_DIR}/saved_removal.sim --seeds 20 --shrink 0)
+henge_sim_test(sim_short_delay TIER ci PROGRAM henge_sim
+    ARGUMENTS --scenario ${CMAKE_CURRENT_SOURCE_DIR}/short_delay.sim --seeds 20 --shrink 0)
 
 # Histories of maintenance: their judge, and their command line.
 henge_unit_test(test_history_judge TIER ci SOURCES test_history_judge.c LINK sim_history)
