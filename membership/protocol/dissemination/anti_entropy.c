@@ -274,6 +274,22 @@ static void notify_displaced(struct node_state *state, const struct incoming_mes
     (void)message_send_update(state, &held, &incoming->source->address);
 }
 
+/* Notifies the sender if a second-hand tombstone keeps it out of this node's table. No pull returns
+ * those, so it could neither refute its death nor learn of its eviction. */
+static void notify_forgotten(struct node_state *state, const struct incoming_message *incoming) {
+    const struct message_header *sender = &incoming->header;
+    const struct tombstone *tombstone =
+        tombstones_find(&state->tombstones, sender->source_name_hash);
+    if (tombstone == NULL || !tombstone->is_second_hand ||
+        tombstone->liveness.generation < sender->source_generation ||
+        table_find(&state->table, sender->source_name_hash) != NO_SLOT ||
+        !token_bucket_take(&state->replies, state->now_ns)) {
+        return;
+    }
+    const struct update held = merge_tombstone_update(state, tombstone);
+    (void)message_send_update(state, &held, &incoming->source->address);
+}
+
 /* Each differing bucket has at least one record, so the number of buckets indicates when datagrams
  * will not suffice. */
 static void pull(struct anti_entropy *anti_entropy, struct node_state *state, uint64_t buckets,
@@ -311,6 +327,7 @@ bool anti_entropy_receive(struct anti_entropy *anti_entropy, struct node_state *
                             cluster_merge_foreign_buckets(state, received.sums));
     }
     notify_displaced(state, incoming);
+    notify_forgotten(state, incoming);
     if (is_paused(anti_entropy, state)) {
         return false;
     }

@@ -448,3 +448,51 @@ Test(heal, members_that_leave_together_save_each_other) {
     cr_assert_eq(membership_former_addresses(cluster->nodes[2].membership, saved, 3), 2);
     cluster_destroy(cluster);
 }
+
+/* The lists of owners may also carry a departure, but need not. */
+static bool drops_lists(struct cluster *cluster, uint32_t from, uint32_t to, uint8_t *message,
+                        size_t bytes) {
+    (void)cluster, (void)from, (void)to, (void)bytes;
+    return message[0] != MESSAGE_OWNERS;
+}
+
+/* Node 2 is partitioned. Only node 3 is left when that ends, which has joined in the meantime and
+ * knows of node 2 from its seed's table. Node 2 finds it at the address of a former peer. */
+static struct cluster *meet_a_newcomer(uint64_t seed, bool is_evicted) {
+    struct cluster *cluster = cluster_create(seed);
+    cluster_form(cluster, 3);
+    cluster->probes = true;
+    cut(cluster, 2, 3);
+    cluster_run(cluster, 60 * NS_PER_S);
+    if (is_evicted) {
+        cr_assert_eq(membership_evict(cluster->nodes[0].membership, cluster_slot(cluster, 0, 2),
+                                      cluster->now_ns),
+                     HENGE_OK);
+    }
+    cluster_run(cluster, 400 * NS_PER_S);
+    cluster->filter = drops_lists;
+    cluster_start(cluster, 3, 0, 1000);
+    cluster_join(cluster, 3, 0);
+    cluster_run(cluster, 10 * NS_PER_S);
+    cluster_kill(cluster, 0);
+    cluster_kill(cluster, 1);
+    cluster_run(cluster, 60 * NS_PER_S);
+    uncut(cluster);
+    struct membership *returning = cluster->nodes[2].membership;
+    const struct former_peer newcomer = {.name_hash = 1, .address = cluster_address(3)};
+    partition_healing_former_add(&returning->partition_healing, &returning->state, &newcomer);
+    cluster_run(cluster, 60 * NS_PER_S);
+    return cluster;
+}
+
+Test(heal, a_second_hand_death_is_refuted) {
+    struct cluster *cluster = meet_a_newcomer(61, false);
+    cr_assert_eq(cluster_counters(cluster, 3).alive, 2);
+    cluster_destroy(cluster);
+}
+
+Test(heal, a_second_hand_eviction_reaches_its_member) {
+    struct cluster *cluster = meet_a_newcomer(62, true);
+    cr_assert(membership_is_evicted(cluster->nodes[2].membership, 0));
+    cluster_destroy(cluster);
+}
