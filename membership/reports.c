@@ -220,7 +220,7 @@ bool membership_report(struct membership *membership, const struct detector_repo
         if (!is_member || membership->gossip.has_backlog) {
             return false;
         }
-        slow_reports_note(&membership->slow_reports, slot);
+        slow_reports_note(&membership->slow_reports, state, slot);
         return true;
     case REPORT_PEER_STREAMED:
         membership->anti_entropy.streamed_slot = is_member ? slot : NO_SLOT;

@@ -47,8 +47,13 @@ void slow_reports_receive(struct slow_reports *reports, struct node_state *state
     }
 }
 
-void slow_reports_note(struct slow_reports *reports, uint32_t slot) {
-    reports->due_slot = slot;
+void slow_reports_note(struct slow_reports *reports, struct node_state *state, uint32_t slot) {
+    /* One slow member is enough to make a small zone look congested. */
+    if (slot == reports->late_slot ||
+        !repeat_budget_is_congested(node_state_budget(state, slot), state->now_ns)) {
+        reports->due_slot = slot;
+    }
+    reports->late_slot = slot;
 }
 
 /* If the outbox is full the report is dropped, since more will follow. */

@@ -10,7 +10,11 @@
  * SLOW_HOLD_PERIODS after that condition last held.
  *
  * The detector chooses which ACKs to report (core/node/detector_node.c). Nothing is sent while ACKs
- * arrive in time, or to a member that does not support the message. */
+ * arrive in time.
+ *
+ * A congested link delays every member behind it. Each of them would gossip its mark, and later its
+ * removal, which would keep the link full. So late ACKs from a congested zone are reported only if
+ * they keep coming from the same member. */
 #ifndef MEMBERSHIP_PROTOCOL_LIVENESS_SLOW_REPORTS_H
 #define MEMBERSHIP_PROTOCOL_LIVENESS_SLOW_REPORTS_H
 
@@ -24,14 +28,15 @@ struct slow_reports {
         uint64_t reporter; /* name hash */
     } * last;              /* circular buffer of SLOW_REPORTS; NULL before the first */
     uint64_t slow_until_ns;
-    uint32_t due_slot; /* the member that the next step notifies, or 0 */
-    uint8_t next;      /* index of the oldest report */
+    uint32_t due_slot;  /* the member that the next step notifies, or 0 */
+    uint32_t late_slot; /* the member that replied late last */
+    uint8_t next;       /* index of the oldest report */
     bool is_found_slow;
 };
 
 void slow_reports_deinit(struct slow_reports *reports, const struct node_state *state);
-/* The member in this slot has replied late. The next step notifies it. */
-void slow_reports_note(struct slow_reports *reports, uint32_t slot);
+/* The member in this slot has replied late. The next step may notify it. */
+void slow_reports_note(struct slow_reports *reports, struct node_state *state, uint32_t slot);
 void slow_reports_receive(struct slow_reports *reports, struct node_state *state,
                           const struct incoming_message *incoming);
 /* Sends the pending report. Returns true if is_found_slow has changed and the record must be

@@ -273,3 +273,28 @@ Test(gossip, an_answer_is_made_when_the_packet_has_been_heard) {
     cr_assert_eq(cluster_look(cluster, 0, 2)->version, 3);
     cluster_destroy(cluster);
 }
+
+/* Returns how many of three late ACKs node 0 reports, if they come from these slots in turn. */
+static uint64_t slow_reports_about(const uint32_t slots[3], bool is_congested) {
+    struct cluster *cluster = cluster_create(79);
+    cluster->zone_every = 1;
+    cluster_form(cluster, 5);
+    struct membership *membership = cluster->nodes[0].membership;
+    if (is_congested) {
+        report_about(membership, REPORT_CONGESTED, slots[0], 0, 0, cluster->now_ns);
+    }
+    for (uint32_t i = 0; i < 3; i++) {
+        report_about(membership, REPORT_PEER_SLOW, slots[i], 0, 0, cluster->now_ns);
+        cluster->nodes[0].is_dirty = true;
+        cluster_run(cluster, 100 * NS_PER_MS);
+    }
+    const uint64_t reports = cluster->nodes[0].packets_by_type[MESSAGE_SLOW];
+    cluster_destroy(cluster);
+    return reports;
+}
+
+Test(gossip, a_congested_link_does_not_make_its_members_slow) {
+    cr_assert_eq(slow_reports_about((const uint32_t[]){1, 2, 3}, false), 3);
+    cr_assert_eq(slow_reports_about((const uint32_t[]){1, 2, 3}, true), 0);
+    cr_assert_eq(slow_reports_about((const uint32_t[]){1, 1, 1}, true), 2, "but one slow member");
+}
