@@ -4,6 +4,7 @@
 #include "base/min_max.h"
 #include "core/health/down_members.h"
 #include "core/node/gossip_drivers.h"
+#include "core/node/rings/ring_content.h"
 #include "core/node/rings/ring_policy.h"
 #include "membership/state/store_marker.h"
 #include "core/runtime/runtime_internal.h"
@@ -65,9 +66,15 @@ static void count_troubles(struct condition_inputs *inputs, const struct record 
     }
 }
 
+/* Suspicions and new metadata are the most frequent changes, and affect no ring. */
+static bool may_change_rings(const struct member_change *change, struct record *record) {
+    return !ring_policy_was_in(change, 0) || !ring_policy_is_in(change) ||
+           ring_fields_changed(change, record);
+}
+
 void condition_inputs_note(struct henge_node *node, const struct member_change *change) {
     struct condition_inputs *inputs = &node->conditions.inputs;
-    const struct record *record = membership_member(node->gossip->membership, change->slot)->record;
+    struct record *record = membership_member(node->gossip->membership, change->slot)->record;
     if (!change->is_new && change->before_status < HENGE_DEAD) {
         count_troubles(inputs, change->before_record != NULL ? change->before_record : record,
                        (uint32_t)-1);
@@ -81,7 +88,7 @@ void condition_inputs_note(struct henge_node *node, const struct member_change *
     }
     inputs->transfers.has_seen_store |= record_metadata_get(record, STORE_ARRIVED_KEY) != NULL;
     inputs->has_unscanned_changes = true;
-    inputs->is_zone_load_stale = true;
+    inputs->is_zone_load_stale |= may_change_rings(change, record);
     if (node->conditions.active_count > 0) { /* their causes name members */
         node->conditions.report.conditions.is_current = false;
     }
@@ -93,30 +100,37 @@ static void sample_recent(struct recent_count *recent, uint64_t count, uint64_t 
     }
 }
 
-static uint32_t zone_load_percent(const struct ring_source *source, enum henge_ring_which which) {
-    struct zone_balance balance = {0};
+/* A member receives the writes of both rings, so the worse one counts. */
+static uint32_t zone_load_percent(const struct ring_source *source) {
+    struct zone_balance balances[] = {[HENGE_RING_CURRENT] = {0}, [HENGE_RING_NEXT] = {0}};
     for (uint32_t slot = 0; slot < source->table->count; slot++) {
+        if (!ring_policy_has_member(source->table, slot, source->removal_delay_ns,
+                                    source->now_ns)) {
+            continue;
+        }
         const struct record *record = table_member(source->table, slot)->record;
-        if (ring_policy_has_member(source->table, slot, source->removal_delay_ns, source->now_ns) &&
-            ring_has_state(which, record->ring_state)) {
-            zone_balance_add(&balance, record_zone(record),
-                             (uint64_t)record->vnodes * record->weight, record->choices_bytes > 0);
+        for (enum henge_ring_which which = HENGE_RING_CURRENT; which <= HENGE_RING_NEXT; which++) {
+            if (ring_has_state(which, record->ring_state)) {
+                zone_balance_add(&balances[which], record_zone(record),
+                                 (uint64_t)record->vnodes * record->weight,
+                                 record->choices_bytes > 0);
+            }
         }
     }
-    return zone_balance_load_percent(&balance);
+    return max_of(zone_balance_load_percent(&balances[HENGE_RING_CURRENT]),
+                  zone_balance_load_percent(&balances[HENGE_RING_NEXT]));
 }
 
-/* A member receives the writes of both rings, so the worse one counts. The pass is O(members), so
- * the pause after it grows with the cluster: 40 to 120 s at 5,000 members. It differs between
- * nodes, because those of one process would otherwise stall it together. */
+/* The pass is O(members), so the pause after it grows with the cluster: 40 to 120 s at 5,000
+ * members. It differs between nodes, because those of one process would otherwise stall it
+ * together. */
 static void sample_zone_load(struct henge_node *node, uint64_t now_ns) {
     struct condition_inputs *inputs = &node->conditions.inputs;
     if (!inputs->is_zone_load_stale || now_ns < inputs->zone_load_due_ns) {
         return;
     }
     const struct ring_source source = gossip_node_ring_source(node->gossip, now_ns);
-    inputs->zone_load_percent = max_of(zone_load_percent(&source, HENGE_RING_CURRENT),
-                                       zone_load_percent(&source, HENGE_RING_NEXT));
+    inputs->zone_load_percent = zone_load_percent(&source);
     /* A dead member can drop out of the ring without a change to the member itself. */
     inputs->is_zone_load_stale = inputs->counters.dead > 0;
     const uint64_t member_us = 8000 + table_member(source.table, 0)->record->name_hash % 16000;

@@ -30,6 +30,12 @@ uint64_t ring_hash_of_record(struct record *record, uint32_t slot) {
     return record->ring_hash;
 }
 
+bool ring_fields_changed(const struct member_change *change, struct record *record) {
+    return change->before_record != NULL &&
+           ring_hash_of_record(change->before_record, change->slot) !=
+               ring_hash_of_record(record, change->slot);
+}
+
 size_t ring_source_gather_table(const struct ring_source *source, enum henge_ring_which which,
                                 struct ring_member *members_out) {
     size_t count = 0;

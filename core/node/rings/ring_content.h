@@ -69,6 +69,8 @@ size_t ring_source_gather_table(const struct ring_source *source, enum henge_rin
 struct ring_member ring_member_of_record(const struct record *record, uint32_t slot);
 /* Hashes all fields of a record that affect the ring. Metadata, address and generation do not. */
 uint64_t ring_hash_of_record(struct record *record, uint32_t slot);
+/* Returns whether the member's new `record` differs from its last in a field that rings use. */
+bool ring_fields_changed(const struct member_change *change, struct record *record);
 
 /* `record` is the member's record after the change. */
 void live_sums_member_changed(struct live_sums *sums, const struct member_change *change,

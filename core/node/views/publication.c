@@ -67,12 +67,6 @@ void publication_member_changed(struct publication *publication, const struct me
     }
 }
 
-static bool has_new_ring_fields(const struct member_change *change, struct record *record) {
-    return change->before_record != NULL &&
-           ring_hash_of_record(change->before_record, change->slot) !=
-               ring_hash_of_record(record, change->slot);
-}
-
 /* When a member that has just died or been removed leaves the ring. Removals that were decided
  * together arrive in several packets, so the first waits for the others. */
 static uint64_t removal_due_ns(const struct publication_settings *settings,
@@ -97,7 +91,7 @@ void publication_ring_member_changed(struct publication *publication,
     const uint64_t delay_ns = publication->settings.removal_delay_ns;
     const bool was_in = ring_policy_was_in(change, delay_ns);
     const bool is_in = ring_policy_is_in(change);
-    const bool has_new_fields = has_new_ring_fields(change, record);
+    const bool has_new_fields = ring_fields_changed(change, record);
     /* A dead member stays in the ring during the delay, so its updates must show there. A later
      * generation stays for the whole delay again, counted from its own death. */
     if (is_dead && delay_ns > 0) {
