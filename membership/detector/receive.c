@@ -194,9 +194,7 @@ static bool update_path(struct detector *detector, const struct incoming *incomi
 static void receive_ack(struct detector *detector, struct incoming *incoming) {
     const struct probe_message *ack = incoming->message;
     struct probe *probe = probing_find(detector, ack->sequence, ack->name_hash, ack->generation);
-    /* Otherwise an indirect prober has forwarded the target's ACK. */
-    const bool is_own = ack->name_hash == ack->header.source_name_hash &&
-                        ack->generation == ack->header.source_generation;
+    const bool is_own = probe_is_own(ack);
     const struct late_ping ping =
         is_own ? ping_answered(detector, probe, ack) : (struct late_ping){0};
     const bool has_ping = ping.sent_ns != 0 && incoming->peer != NULL;

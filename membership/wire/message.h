@@ -44,6 +44,7 @@ enum message_type {
     MESSAGE_PING_REQ,
     MESSAGE_NACK,
     MESSAGE_NOT_ME,
+    MESSAGE_SHORT_ACK, /* only on the wire: it is decoded as an ACK */
 };
 
 enum { MESSAGE_HEADER_BYTES = 18 };

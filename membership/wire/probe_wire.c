@@ -21,27 +21,37 @@ static uint32_t version_get(struct bytes_reader *reader) {
     return version;
 }
 
+static void held_get(struct bytes_reader *reader, bool is_short, struct probe_message *message) {
+    const uint8_t type = message->header.type, flags = bytes_get_u8(reader);
+    const uint8_t status = flags & HELD_BITS;
+    const uint32_t version = is_short && status == 0 ? 0 : version_get(reader);
+    message->held = (struct held){.flags = status, .version = status != 0 ? version : 0};
+    message->was_paused = type == MESSAGE_ACK && (flags & WAS_PAUSED) != 0;
+    message->may_be_short = is_short || (type == MESSAGE_PING && (flags & MAY_BE_SHORT) != 0);
+}
+
 enum probe_wire_result probe_wire_get(struct bytes_reader *reader,
                                       struct probe_message *message_out) {
     const uint8_t *start = reader->at;
-    if (!message_header_get(reader, &message_out->header)) {
+    struct message_header *header = &message_out->header;
+    if (!message_header_get(reader, header)) {
         return PROBE_WIRE_MALFORMED;
     }
-    const uint8_t type = message_out->header.type;
-    if (type < MESSAGE_PING || type > MESSAGE_NOT_ME) {
+    if (header->type < MESSAGE_PING || header->type > MESSAGE_SHORT_ACK) {
         return PROBE_WIRE_UNKNOWN;
     }
+    const bool is_short = header->type == MESSAGE_SHORT_ACK;
+    const uint8_t type = header->type = is_short ? MESSAGE_ACK : header->type;
     message_out->sequence = bytes_get_u32(reader);
-    if (type != MESSAGE_NACK) {
+    if (is_short) {
+        message_out->name_hash = header->source_name_hash;
+        message_out->generation = header->source_generation;
+    } else if (type != MESSAGE_NACK) {
         message_out->name_hash = bytes_get_u64(reader);
         message_out->generation = bytes_get_u64(reader);
     }
     if (type <= MESSAGE_PING_REQ) {
-        const uint8_t flags = bytes_get_u8(reader);
-        message_out->held.flags = flags & HELD_BITS;
-        message_out->was_paused = type == MESSAGE_ACK && (flags & WAS_PAUSED) != 0;
-        message_out->held.version = version_get(reader);
-        message_out->held.version = message_out->held.flags != 0 ? message_out->held.version : 0;
+        held_get(reader, is_short, message_out);
     }
     if (type <= MESSAGE_ACK) {
         message_out->checksums = start[CHECKSUMS_OFFSET];
@@ -54,23 +64,34 @@ enum probe_wire_result probe_wire_get(struct bytes_reader *reader,
     return reader->failed ? PROBE_WIRE_MALFORMED : PROBE_WIRE_OK;
 }
 
+static void held_put(struct bytes_writer *writer, bool is_short,
+                     const struct probe_message *message) {
+    const bool allows_short = message->header.type == MESSAGE_PING && message->may_be_short;
+    bytes_put_u8(writer, (uint8_t)(message->held.flags | (message->was_paused ? WAS_PAUSED : 0) |
+                                   (allows_short ? MAY_BE_SHORT : 0)));
+    if (!is_short || (message->held.flags & HELD_BITS) != 0) {
+        bytes_put_u32(writer, message->held.version);
+    }
+}
+
 void probe_wire_put(struct bytes_writer *writer, const struct probe_message *message) {
-    const uint8_t type = message->header.type;
+    struct message_header header = message->header;
+    const uint8_t type = header.type;
     ASSERT(type >= MESSAGE_PING && type <= MESSAGE_NOT_ME);
+    const bool is_short = type == MESSAGE_ACK && message->may_be_short && probe_is_own(message);
     uint8_t *start = writer->at;
-    message_header_put(writer, &message->header);
+    header.type = is_short ? MESSAGE_SHORT_ACK : type;
+    message_header_put(writer, &header);
     if (type <= MESSAGE_ACK && !writer->failed) {
         start[CHECKSUMS_OFFSET] = message->checksums;
     }
     bytes_put_u32(writer, message->sequence);
-    if (type != MESSAGE_NACK) {
+    if (type != MESSAGE_NACK && !is_short) {
         bytes_put_u64(writer, message->name_hash);
         bytes_put_u64(writer, message->generation);
     }
     if (type <= MESSAGE_PING_REQ) {
-        bytes_put_u8(writer,
-                     (uint8_t)(message->held.flags | (message->was_paused ? WAS_PAUSED : 0)));
-        bytes_put_u32(writer, message->held.version);
+        held_put(writer, is_short, message);
     }
     if (type <= MESSAGE_ACK) {
         bytes_put_u32(writer, message->vitals.version);

@@ -19,6 +19,9 @@
  * A reply echoes the sequence number of its request. The vitals in an ACK are those of the pinged
  * member, even if an indirect prober forwards it, in which case `held` is empty.
  *
+ * If the PING allows it, the pinged member sends its ACK as a SHORT_ACK. That omits the target,
+ * which its header already names, and the held version unless there is a held status.
+ *
  * Decoding accepts arbitrary input, and yields either a message or an error. A version above
  * VERSION_MAX is malformed. Trailing bytes and unknown flag bits are skipped, so a cluster can run
  * mixed versions. The header that precedes each body is in message.h. */
@@ -31,9 +34,11 @@
 
 /* The held status: the sender's view of the receiver (PING, ACK) or of the target (PING_REQ).
  *
- *     u8   bit 0 SUSPECT, bit 1 DEAD; none: ALIVE or unknown. Bit 2 is probe_message.was_paused
+ *     u8   bit 0 SUSPECT, bit 1 DEAD; none: ALIVE or unknown. The byte also carries bit 2
+ *          WAS_PAUSED in an ACK, and bit 3 MAY_BE_SHORT in a PING (struct probe_message)
  *     u32  the version with this status; 0 without a flag */
-enum { HELD_SUSPECT = 1, HELD_DEAD = 2, HELD_BITS = HELD_SUSPECT | HELD_DEAD, WAS_PAUSED = 4 };
+enum { HELD_SUSPECT = 1, HELD_DEAD = 2, HELD_BITS = HELD_SUSPECT | HELD_DEAD };
+enum { WAS_PAUSED = 4, MAY_BE_SHORT = 8 };
 
 struct held {
     uint8_t flags;
@@ -74,8 +79,15 @@ struct probe_message {
     struct vitals vitals;
     uint8_t checksums;     /* 0 if there are none */
     bool was_paused;       /* an ACK's sender has just resumed, so the ping may have waited there */
+    bool may_be_short;     /* the sender of a PING, or the receiver of an ACK, reads SHORT_ACK */
     uint32_t remaining_us; /* until the sender's probe ends */
 };
+
+/* Returns false for an ACK that an indirect prober has forwarded. */
+static inline bool probe_is_own(const struct probe_message *ack) {
+    return ack->name_hash == ack->header.source_name_hash &&
+           ack->generation == ack->header.source_generation;
+}
 
 enum probe_wire_result { PROBE_WIRE_OK = 0, PROBE_WIRE_MALFORMED, PROBE_WIRE_UNKNOWN };
 

@@ -13,4 +13,11 @@ for scenario in rack-returns zone-returns sides-meet thirds-meet; do
         exit 1
     fi
 done
+# Pings wait for the paused members, whose ACKs then say so. Both releases must read every packet.
+report=$(printf 'nodes 12\nduration 90\nat 20 every 20 until 70 pause first 4 for 1.5\n' |
+    "$1/tests/compat/mixed_cluster" "$released/build/libhenge.so" "$1/libhenge.so")
+if [[ $report != *'"wrong_rings":0,'*'"pauses":'[1-9]*',"unreadable_packets":0}'* ]]; then
+    echo "pauses: $report"
+    exit 1
+fi
 "$(dirname "$0")/../../bench/stability/run" --build "$1" --older "$released/build" --match 70/30 --nodes 30 --hints off --jobs 1

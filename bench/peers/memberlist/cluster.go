@@ -61,7 +61,7 @@ func newCluster(size int) *cluster {
 	return c
 }
 
-// start begins the life of a node: LAN defaults, no encryption, a free port of 127.0.0.1.
+// start begins the life of a node: LAN defaults, a free port of 127.0.0.1.
 func (c *cluster) start(index int) error {
 	n := &node{cluster: c, name: fmt.Sprintf("node-%d", index)}
 	config := memberlist.DefaultLANConfig()
@@ -70,6 +70,9 @@ func (c *cluster) start(index int) error {
 	config.BindPort = 0
 	config.AdvertisePort = 0
 	config.EnableCompression = !*lean
+	if *encrypt {
+		config.SecretKey = make([]byte, 32) // AES-256-GCM; the traffic stays on loopback
+	}
 	config.Delegate = n
 	config.Events = n
 	config.LogOutput = &complaints{cluster: c}

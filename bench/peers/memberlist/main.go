@@ -25,6 +25,7 @@ var (
 	joiners = flag.Int("joiners", 8, "how many nodes start and join at once")
 	told    = flag.Bool("told", false, "form the cluster without gossip; the bootstrap is not measured")
 	lean    = flag.Bool("lean", false, "save CPU: no compression, and rarer garbage collections")
+	encrypt = flag.Bool("encrypt", false, "encrypt all traffic, as henge does")
 )
 
 const (

@@ -337,10 +337,11 @@ bool anti_entropy_receive(struct anti_entropy *anti_entropy, struct node_state *
         return false;
     }
     const bool is_request = (received.flags & SYNC_IS_ANSWER) == 0;
-    if (is_request && token_bucket_take(&state->replies, state->now_ns)) {
+    const uint64_t buckets = differing_buckets(state, &received);
+    /* An answer only tells the sender what to pull, so equal tables need none. */
+    if (is_request && buckets != 0 && token_bucket_take(&state->replies, state->now_ns)) {
         anti_entropy_send(state, &source->address, generation, SYNC_IS_ANSWER);
     }
-    const uint64_t buckets = differing_buckets(state, &received);
     if (buckets != 0 && !MUTANT(REPAIR_NEVER)) {
         pull(anti_entropy, state, buckets, incoming);
     }
@@ -470,6 +471,15 @@ static bool leaves_sync_to_others(struct node_state *state, uint32_t slot) {
            random_below(&state->random, table_size(&state->table)) >= CONGESTED_SYNCS;
 }
 
+/* Generation 0 also reaches an incarnation that is not yet known here. But replay protection then
+ * sends the SYNC back and forth three times, which is wasted while all peers agree. */
+static uint64_t generation_for(const struct anti_entropy *anti_entropy,
+                               const struct node_state *state, const struct member *member) {
+    const bool is_routine = anti_entropy->random_mean_ns == longest_interval(state) &&
+                            agreement_of(anti_entropy, state).is_unanimous;
+    return is_routine ? member_generation(member) : 0;
+}
+
 void anti_entropy_step(struct anti_entropy *anti_entropy, struct node_state *state) {
     seek_successor(anti_entropy, state);
     pull_from_streamed(anti_entropy, state);
@@ -495,8 +505,8 @@ void anti_entropy_step(struct anti_entropy *anti_entropy, struct node_state *sta
     if (member->record == NULL || leaves_sync_to_others(state, slot)) {
         return;
     }
-    /* Address generation 0, so that an incarnation that is not yet known here also accepts it. */
-    anti_entropy_send(state, &member->record->address, 0, 0);
+    anti_entropy_send(state, &member->record->address, generation_for(anti_entropy, state, member),
+                      0);
     /* Without datagrams, a pull over a stream is the only way to follow the cluster. */
     if (state->is_udp_blocked && state->now_ns >= anti_entropy->stream_due_ns &&
         pull_by_stream(&anti_entropy->pulls, state, PULL_FOR_SYNC, &member->record->address,

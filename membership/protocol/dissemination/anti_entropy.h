@@ -82,8 +82,8 @@ uint64_t anti_entropy_deadline(const struct anti_entropy *anti_entropy,
                                const struct node_state *state);
 void anti_entropy_send(struct node_state *state, const struct henge_address *address,
                        uint64_t generation, uint8_t flags);
-/* Handles and answers a SYNC. Returns true if it was a request, which shows that the sender can
- * reach this node. */
+/* Handles a SYNC, and answers it if the tables differ. Returns true if it was a request, which
+ * shows that the sender can reach this node. */
 bool anti_entropy_receive(struct anti_entropy *anti_entropy, struct node_state *state,
                           struct incoming_message *incoming);
 /* The fraction, in permille, of recently seen peers that have this node's fingerprint and ring. It

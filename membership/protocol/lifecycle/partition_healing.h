@@ -1,10 +1,10 @@
 /* partition_healing.h - contacts seeds, dead members and former members, so
  * that the sides of a partition find each other again.
  *
- * A contact is a SYNC, which every node answers. A dead member is first sent its own DEAD update,
- * so that it can refute it. The cluster as a whole makes about one attempt per second,
- * indefinitely: each of N nodes waits for an exponentially distributed time with a mean of N
- * seconds. The candidates are seeds, DEAD members, tombstones with an address, and former peers.
+ * A contact is a SYNC, which any node with another table answers. A dead member is first sent its
+ * own DEAD update, so that it can refute it. The cluster as a whole makes about one attempt per
+ * second, indefinitely: each of N nodes waits for an exponentially distributed time with a mean of
+ * N seconds. The candidates are seeds, DEAD members, tombstones with an address, and former peers.
  *
  * A restarted node may be the only one that still knows a member's address. At startup it therefore
  * contacts all former peers that are not alive in its table, in two rounds and at two per probe

@@ -4,7 +4,7 @@
  *     henge sim --scenario rack-returns --actions | mixed_cluster LIBHENGE.SO LIBHENGE.SO
  *
  * The hosts take the libraries in turn, and the seed decides which is first. The network has a
- * delay of 1 ms. The supported actions are start, crash, cut and link-delay.
+ * delay of 1 ms. The supported actions are start, crash, pause, cut and link-delay.
  *
  * Exit codes: 0 printed, 2 invalid usage, library or scenario. */
 #include "base/hash.h"
@@ -23,7 +23,8 @@ enum { POLLS_PER_TICK = 100, WINDOW_BYTES = 256 * 1024 };
 struct mixed_host {
     uint64_t due_ns;
     uint64_t requests_ns; /* when it next sends requests, as in tools/sim/engine/hints.c */
-    uint32_t overdue;     /* the server that has not answered, or SIM_NOBODY */
+    uint64_t paused_until_ns;
+    uint32_t overdue; /* the server that has not answered, or SIM_NOBODY */
     bool is_machine_down;
     struct mixed_member member;
 };
@@ -87,6 +88,8 @@ static void act(const struct sim_action *action, struct mixed_host *host) {
         host->is_machine_down = false;
         host->due_ns = world.now_ns;
         mixed_member_start(&host->member, &world, action->amount);
+    } else if (action->kind == SIM_PAUSE) {
+        host->paused_until_ns = world.now_ns + action->duration_ns;
     } else if (action->kind == SIM_CRASH) {
         host->is_machine_down = true; /* nothing is sent while it exits */
         mixed_member_stop(&host->member);
@@ -148,11 +151,27 @@ static void run(void) {
         }
         apply_actions();
         for (uint32_t i = 0; i < scenario.settings.hosts; i++) {
-            if (hosts[i].member.runtime != NULL) {
+            if (hosts[i].member.runtime != NULL && hosts[i].paused_until_ns <= world.now_ns) {
                 run_host(&hosts[i]);
             }
         }
     }
+}
+
+/* Sums over the members that are running at the end. */
+static json_t *counters_json(void) {
+    json_int_t pauses = 0, unreadable = 0;
+    for (uint32_t i = 0; i < scenario.settings.hosts; i++) {
+        const struct mixed_member *member = &hosts[i].member;
+        struct henge_stats stats = {.size_bytes = sizeof(stats)};
+        if (member->runtime != NULL &&
+            member->library->stats_get(member->node, &stats) != HENGE_OK) {
+            errx(2, "%s returns no statistics", member->library->path);
+        }
+        pauses += (json_int_t)stats.pauses;
+        unreadable += (json_int_t)(stats.packets_malformed + stats.packets_unknown);
+    }
+    return json_pack("{s:I,s:I}", "pauses", pauses, "unreadable_packets", unreadable);
 }
 
 /* Setting up. */
@@ -175,9 +194,9 @@ static void read_scenario(void) {
     }
     for (size_t i = 0; i < scenario.count; i++) {
         const uint8_t kind = scenario.actions[i].kind;
-        if (kind != SIM_START && kind != SIM_CRASH && !sim_is_of_links(kind)) {
+        if (kind != SIM_START && kind != SIM_CRASH && kind != SIM_PAUSE && !sim_is_of_links(kind)) {
             scenario_verb_write(&scenario.actions[i], stderr);
-            errx(2, "this action is not supported; use start, crash, cut and link-delay");
+            errx(2, "this action is not supported; use start, crash, pause, cut and link-delay");
         }
     }
 }
@@ -225,6 +244,7 @@ int main(int argc, char **argv) {
     create_world(libraries);
     run();
     impact_finish(world.impact, &result);
-    json_t *report = json_pack("{s:o}", "impact", impact_json(&result));
+    json_t *report =
+        json_pack("{s:o,s:o}", "impact", impact_json(&result), "counters", counters_json());
     return json_dumpf(report, stdout, JSON_COMPACT) == 0 && puts("") >= 0 ? 0 : 2;
 }

@@ -92,6 +92,55 @@ Test(probe_wire, a_ping_has_the_documented_bytes) {
     cr_assert_arr_eq(bytes, expected, sizeof(expected));
 }
 
+static struct probe_message decode(const uint8_t *bytes, size_t size) {
+    struct probe_message message = {0};
+    struct bytes_reader reader = bytes_reader_of(bytes, size);
+    cr_assert_eq(probe_wire_get(&reader, &message), PROBE_WIRE_OK);
+    cr_assert_eq(bytes_left(&reader), 0);
+    return message;
+}
+
+Test(probe_wire, a_short_ack_says_as_much_as_the_long_one) {
+    struct random random = random_of_seed(13);
+    for (int round = 0; round < 200; round++) {
+        struct probe_message ack = random_message(&random, MESSAGE_ACK);
+        uint8_t whole[PROBE_WIRE_BYTES_MAX], bytes[PROBE_WIRE_BYTES_MAX];
+        ack.name_hash = ack.header.source_name_hash;
+        ack.generation = ack.header.source_generation;
+        ack.was_paused = round % 2 == 0;
+        ack.checksums = (uint8_t)round;
+        cr_assert_eq(encode(whole, sizeof(whole), &ack), 59, "unless the PING allows it");
+        ack.may_be_short = true;
+        const size_t size = encode(bytes, sizeof(bytes), &ack);
+        cr_assert_eq(size, ack.held.flags != 0 ? 43 : 39);
+        for (size_t cut = 0; cut < size; cut++) {
+            struct bytes_reader reader = bytes_reader_of(bytes, cut);
+            cr_assert_eq(probe_wire_get(&reader, &ack), PROBE_WIRE_MALFORMED);
+        }
+        ack = decode(bytes, size);
+        ack.may_be_short = false;
+        cr_assert_eq(encode(bytes, sizeof(bytes), &ack), 59);
+        cr_assert_arr_eq(bytes, whole, 59);
+    }
+}
+
+Test(probe_wire, a_forwarded_ack_names_its_target) {
+    struct random random = random_of_seed(14);
+    struct probe_message ack = random_message(&random, MESSAGE_ACK);
+    uint8_t bytes[PROBE_WIRE_BYTES_MAX];
+    ack.may_be_short = true;
+    cr_assert_eq(decode(bytes, encode(bytes, sizeof(bytes), &ack)).name_hash, ack.name_hash);
+}
+
+Test(probe_wire, a_ping_says_whether_its_ack_may_be_short) {
+    struct random random = random_of_seed(15);
+    struct probe_message ping = random_message(&random, MESSAGE_PING);
+    uint8_t bytes[PROBE_WIRE_BYTES_MAX];
+    cr_assert_not(decode(bytes, encode(bytes, sizeof(bytes), &ping)).may_be_short);
+    ping.may_be_short = true;
+    cr_assert(decode(bytes, encode(bytes, sizeof(bytes), &ping)).may_be_short);
+}
+
 Test(probe_wire, versions_beyond_the_limit_and_unknown_types_are_refused) {
     struct random random = random_of_seed(12);
     struct probe_message message = random_message(&random, MESSAGE_PING), decoded;

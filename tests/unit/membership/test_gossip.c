@@ -164,7 +164,8 @@ Test(gossip, an_idle_cluster_is_quiet_and_asleep) {
     for (uint32_t i = 0; i < 20; i++) {
         const struct cluster_node *node = &cluster->nodes[i];
         cr_assert_eq(node->packets_by_type[MESSAGE_GOSSIP], 0);
-        cr_assert_leq(node->packets, 30, "a sync per 30 periods, and its share of answers");
+        cr_assert_leq(node->packets_by_type[MESSAGE_SYNC], 6, "one per 30 periods, and no answer");
+        cr_assert_leq(node->packets, 30);
         cr_assert_leq(node->steps, 100, "wakes: syncs, and the healing contact about every 20 s");
     }
     cluster_destroy(cluster);

@@ -36,7 +36,7 @@ static void on_send(void *context, struct sim *sim, uint32_t from, uint32_t to, 
     (void)to;
     (void)channel;
     (void)bytes;
-    counts->of_type[message[0]]++;
+    counts->of_type[message[0] == MESSAGE_SHORT_ACK ? MESSAGE_ACK : message[0]]++;
 }
 
 void datagram_measures_start(struct sim *sim, struct datagram_counts *counts) {

@@ -2,8 +2,9 @@
  * probes, plus about one healing contact per second in the whole cluster, whatever N is.
  *
  * Once nothing has changed for `settle`, and no packet is lost on purpose, all datagrams of
- * QUIESCENCE_PERIODS are counted: a ping and an ack per node and period, a sync and its answer per
- * node in SYNC_PERIODS_RANDOM, the contacts, and what is told of an installed ring. */
+ * QUIESCENCE_PERIODS are counted: a ping and an ack per node and period, a sync and a comparison of
+ * the owners per node in SYNC_PERIODS_RANDOM, the contacts, and what is told of an installed ring.
+ */
 #include "membership/rules/limits.h"
 #include "membership/wire/message.h"
 #include "tools/sim/checkers/checker.h"
@@ -53,7 +54,9 @@ static void on_send(struct watch *watch, void *state, const struct packet_sight 
 static uint32_t most_sent(const struct quiescence *own) {
     uint32_t most = 0;
     for (uint32_t type = 0; type < 256; type++) {
-        if (type != MESSAGE_PING && type != MESSAGE_ACK && own->sent[type] > own->sent[most]) {
+        const bool is_probe =
+            type == MESSAGE_PING || type == MESSAGE_ACK || type == MESSAGE_SHORT_ACK;
+        if (!is_probe && own->sent[type] > own->sent[most]) {
             most = type;
         }
     }
