@@ -40,9 +40,12 @@ void majority_informed(struct owners *owners) {
     saved_votes_release(&owners->saved, owners->state);
 }
 
+/* A minority proves that some member has a list, although it may be one among many newcomers. To
+ * found a cluster then is to start over, which waits until that member cannot be restarting. */
 static uint64_t founding_deadline(const struct owners *owners) {
+    const uint64_t periods = owners->side.inherits_minority ? REBOOT_PERIODS : FOUNDING_PERIODS;
     return owners->phase == PHASE_FETCHING
-               ? owners->waiting_ns + FOUNDING_PERIODS * owners->state->settings.probe_period_ns
+               ? owners->waiting_ns + periods * owners->state->settings.probe_period_ns
                : TIME_NEVER;
 }
 

@@ -9,8 +9,6 @@
 #define OVERLAP_MAX_NS (3600 * NS_PER_S)
 /* Members that start together do not replace each other. A generation is a start time. */
 enum { SENIORITY_MIN_MS = 10000 };
-/* For this long, the last survivor may only be restarting. */
-enum { REBOOT_PERIODS = 60 };
 
 void replacements_reset(struct replacements *replacements, const struct node_state *state) {
     memory_release(state->memory, replacements->roles,

@@ -11,6 +11,9 @@
 
 #include "membership/owners/list_changes.h"
 
+/* For this long, the last survivor of a minority may only be restarting. */
+enum { REBOOT_PERIODS = 60 };
+
 /* The state of one role. */
 struct role_succession {
     uint64_t role_hash;

@@ -110,3 +110,29 @@ static void start_five_in_minority(void) {
 Test(new_lists, servers_that_start_together_in_a_minority_never_claim_a_majority) {
     repeat(start_five_in_minority, 8);
 }
+
+static bool (*passes_partition)(struct host_datagram *datagram);
+
+static bool loses_list_of_h0(struct host_datagram *datagram) {
+    const struct henge_node *node = hosts[datagram->to].node;
+    const bool has_joined = node != NULL && node->gossip->membership->owners->phase != PHASE_ALONE;
+    return passes_partition(datagram) && !(datagram->from == 0 && has_joined);
+}
+
+/* Only h0 has the list, and the new servers hear nothing from it once it has admitted h3. */
+static void start_five_without_list(void) {
+    form(HOSTS(0, 2));
+    partition(HOSTS(1, 2));
+    settle();
+    passes_partition = hosts_tap;
+    hosts_tap = loses_list_of_h0;
+    start(HOST(3), 0);
+    start(HOSTS(4, 7), 3);
+    expect_majority_for(20 * SECOND, HOSTS(1, 2));
+    hosts_tap = passes_partition;
+    expect_majority_for(90 * SECOND, HOSTS(1, 2));
+}
+
+Test(new_lists, servers_that_wait_for_the_list_of_a_minority_found_no_cluster) {
+    repeat(start_five_without_list, 4);
+}
