@@ -114,6 +114,7 @@ void phase_update(void) {
         return;
     }
     events_hear(1U << HENGE_MEMBER_UPDATED, NULL, hear);
+    struct usage usage = usage_begin();
     for (uint32_t turn = 0; turn < updates; turn++) {
         spread_begin(subject_of(turn), HENGE_MEMBER_UPDATED);
         if (descriptors_call(annotate, spread.subject)) {
@@ -125,12 +126,15 @@ void phase_update(void) {
             delays_ms[count++] = spread.delays_ms[i];
         }
     }
+    usage_end(&usage);
     events_ignore();
     qsort(delays_ms, count, sizeof(*delays_ms), compare);
     const size_t expected = (size_t)updates * others;
     row("update: p50", quantile(delays_ms, count, expected, 0.5), "ms");
     row_goal("update: p99", quantile(delays_ms, count, expected, 0.99), "ms", 100);
     row("update: max", quantile(delays_ms, count, expected, 1), "ms");
+    row("update: CPU per node and second", usage.cpu_s * 1e6 / cluster.up / usage.seconds, "us");
+    row("update: accusations", (double)usage.totals.accusations, "in all");
     free(delays_ms);
 }
 

@@ -21,7 +21,8 @@
  * - single: one more node in a separate process, first embedded in an application and then as
  *   henged. Shows its resident memory, including code and libraries, and the private part of that
  * - update: a node changes its metadata, --updates times. Shows the delay until each other node
- *   reports the change, from the timestamps of the events, in whole milliseconds
+ *   reports the change, from the timestamps of the events, in whole milliseconds. The CPU time
+ *   includes the pause of two seconds before each update
  * - crash: a node exits without leaving. Shows when the first of the others suspects it, when the
  *   first, half and all of them report it DEAD, and how long they take to agree after its restart
  * - join, leave: one more node joins and leaves, --changes times. Shows when each other node

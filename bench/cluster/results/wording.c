@@ -49,6 +49,7 @@ static const struct label labels[] = {
     {"update: p50", "Update: reaches half of the nodes"},
     {"update: p99", "Update: reaches 99% of the nodes"},
     {"update: max", "Update: reaches all nodes"},
+    {"update: *", "Update: *"},
     {"crash: first suspects it", "Crash: suspected by the first node"},
     {"crash: first has it DEAD", "Crash: declared by the first node"},
     {"crash: half have it DEAD", "Crash: declared by half of the nodes"},
