@@ -229,6 +229,12 @@ bool fetches_are_running(const struct henge_transfers *transfers) {
     return false;
 }
 
+struct store_peer *fetch_only_source(const struct henge_transfers *transfers,
+                                     const struct fetch *fetch) {
+    return fetch->plan.is_handoff ? peer_table_find(&transfers->peers, fetch->plan.candidates[0].id)
+                                  : NULL;
+}
+
 void fetches_check_sources(struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < transfers->fetches_max; i++) {
         struct fetch *fetch = &transfers->fetches.all[i];

@@ -111,6 +111,10 @@ static bool mark_shortfall(const struct henge_transfers *transfers, struct short
     const struct marker before = *marker;
     const size_t members = henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]);
     marker->percent = (uint8_t)(shortfall.percent - shortfall.percent % PROGRESS_STEP_PERCENT);
+    /* A store that is being checked has nothing, even if its rings say that it needs nothing. */
+    if (transfers->disk.standing == STANDING_CHECKING) {
+        marker->percent = (uint8_t)min_of(marker->percent, before.percent);
+    }
     marker->blocker = shortfall.blocker != NULL ? (uint32_t)shortfall.blocker->id : 0;
     if ((marker->percent == 100) == (before.percent == 100) && marker->blocker == before.blocker) {
         return marker->percent != before.percent &&
@@ -132,6 +136,11 @@ bool own_marker_shows_majority(const struct henge_transfers *transfers) {
 static bool mark_majority(const struct henge_transfers *transfers, struct marker *marker) {
     const uint32_t missing = min_of(transfers->roster.holders_missing, MARKER_NO_MAJORITY - 1U);
     marker->missing = sees_majority(transfers) ? (uint8_t)missing : MARKER_NO_MAJORITY;
+    /* With a majority, a check usually ends after one round trip, which is announced anyway. */
+    if (transfers->disk.standing == STANDING_CHECKING && sees_majority(transfers) &&
+        transfers->now_ns - transfers->announced.at_ns < PROGRESS_PAUSE_NS) {
+        return false;
+    }
     /* The removal of a holder affects many members together. */
     return !own_marker_shows_majority(transfers) ||
            (marker->missing != transfers->self->marker.missing &&
@@ -147,8 +156,10 @@ bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook)
         marker.digest = 0;
         arrived = 0;
     }
+    const bool has_new_disk = mark_disk(transfers, &marker);
+    /* If it is announced anyway, the digest need not wait for its turn. */
     marker.digest = (uint32_t)choose(transfers, marker.digest, peer_digest(self),
-                                     own_marker_digest_ns(transfers));
+                                     has_new_disk ? 0 : own_marker_digest_ns(transfers));
     /* Stop checks have nothing else to go by if the markers are unlisted. */
     if (transfers->maintains_arrived || transfers->unlisted.count > 0) {
         arrived =
@@ -169,7 +180,6 @@ bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook)
     report_shortfall(transfers, shortfall);
     bool has_advertised = false;
     const bool has_new_majority = mark_majority(transfers, &marker);
-    const bool has_new_disk = mark_disk(transfers, &marker);
     const bool has_new_tidiness =
         marker.disk != 0 && tidiness_mark(transfers, &marker, own_marker_delay_ns(transfers));
     if (mark_shortfall(transfers, shortfall, &marker) || has_new_majority || has_new_disk ||

@@ -24,20 +24,20 @@ static bool is_confined(const struct store_peer *peer) {
            (peer->extent == peer_digest(peer) || MUTANT(SETTLED_IGNORES_EXTENT));
 }
 
-/* An owner that is in debt is about to be fetched from. A store that has stopped polling cannot
+/* A debt or an offer means that a fetch is about to begin. A store that has stopped polling cannot
  * withdraw its marker. */
 static bool is_ready(const struct henge_transfers *transfers, const struct store_peer *peer) {
     return peer == transfers->self || MUTANT(SETTLED_IGNORES_OWNERS) ||
            (peer_is_readable(peer) && !peer->is_suspect && !peer->is_stalled &&
-            peer->marker.is_tidy && !peer_is_owed(peer));
+            peer->marker.is_tidy && !peer_is_owed(peer) && peer->source.wanted.count == 0);
 }
 
 bool settled_waits_for(const struct henge_transfers *transfers, const struct store_peer *peer) {
-    return peer == transfers->self ? !tidiness_is_idle(transfers)
+    return peer == transfers->self ? !tidiness_has_only_own_ranges(transfers)
                                    : peer_is_outstanding(peer) || !is_confined(peer);
 }
 
-/* Returns since when every store has been confined and this one idle, or TIME_NEVER. */
+/* Returns since when every store has been confined and this one complete, or TIME_NEVER. */
 static uint64_t calm_since(const struct henge_transfers *transfers) {
     if (!sees_majority(transfers) || transfers->roster.is_pending) {
         return TIME_NEVER;
@@ -49,6 +49,20 @@ static uint64_t calm_since(const struct henge_transfers *transfers) {
     }
     const uint64_t since_ns = time_earlier(transfers->settling.calm_ns, transfers->now_ns);
     return time_later(since_ns, transfers->rings.changed_ns);
+}
+
+/* A confined source hands off only ranges that it owns, so a handoff affects no others. */
+static void pause_for_fetches(struct henge_transfers *transfers) {
+    for (uint32_t i = 0; i < transfers->fetches_max; i++) {
+        const struct fetch *fetch = &transfers->fetches.all[i];
+        if (fetch->id != 0) {
+            struct store_peer *source = fetch_only_source(transfers, fetch);
+            const bool is_owner = source != NULL && peer_is_in_a_ring(source);
+            struct store_peer *paused = is_owner ? source : transfers->self;
+            paused->ready.since_ns = TIME_NEVER;
+            peer_table_touch(&transfers->peers, paused);
+        }
+    }
 }
 
 /* Returns a hash of the members that have not been ready for long enough. Never 0. */
@@ -93,6 +107,7 @@ void settled_withdraw(struct henge_transfers *transfers) {
 
 void settled_step(struct henge_transfers *transfers) {
     struct settling *settling = &transfers->settling;
+    pause_for_fetches(transfers);
     const uint64_t ready = watch_owners(transfers);
     settling->calm_ns = calm_since(transfers);
     const uint64_t owners = has_lasted(transfers, settling->calm_ns) ? ready : 0;

@@ -10,10 +10,11 @@
  * stores. So a store does not repeat what the others can already see. They wait for keep_ms after
  * any pause, and that leaves it time to speak up once the pause has ended:
  *
- *     what makes it untidy     is not advertised while           and then for
- *     a fetch                  another store objects             a grace period
- *     an outstanding disk      the same, or it has only begun    a grace period
- *     a debt                   the same, or the owner is untidy  a grace period
+ *     what makes it untidy   is not advertised while                    and then for
+ *     any of these           another store objects                      a grace period
+ *     a handoff              its source, which owns it too, is untidy   a grace period
+ *     a debt                 the owner is untidy, or it has only begun  a grace period
+ *     an outstanding disk    it has only begun                          a grace period
  *
  * The grace period is at most half of keep_ms, and the rest is for gossip. It differs between
  * members, so the first that objects spares the others. A debt is only an early warning, since the
@@ -33,22 +34,41 @@
 struct survey {
     bool has_objection;
     bool has_outstanding;
-    bool has_offers;
     bool has_debts, has_hidden_debts; /* the latter: to an owner that looks tidy */
     bool has_old_reader;
+    uint64_t excused_ns; /* until when sources excuse all fetches; TIME_NEVER: there is none */
 };
 
-static struct survey survey_of(const struct henge_transfers *transfers) {
-    struct survey survey = {0};
+static uint64_t grace_ns(const struct henge_transfers *transfers) {
+    const uint64_t quarter_ns = transfers->release.keep_ns / 4;
+    return quarter_ns + hash64_pair(transfers->self->id, 0) % quarter_ns;
+}
+
+static struct survey survey_of(struct henge_transfers *transfers) {
+    const uint64_t grace_end_ns = transfers->now_ns + grace_ns(transfers);
+    struct survey survey = {.excused_ns = TIME_NEVER};
     FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
         const bool is_owed = peer->is_up && peer_is_owed(peer);
+        if (!peer->marker.is_tidy) {
+            peer->excuses_ns = grace_end_ns;
+        }
+        if (peer->source.wanted.count > 0) {
+            survey.excused_ns = time_earlier(survey.excused_ns, peer->excuses_ns);
+        }
         survey.has_objection |= peer != transfers->self && peer_is_paired(peer) &&
                                 peer->extent == 0 && !peer_is_void(peer);
         survey.has_outstanding |= peer_is_outstanding(peer) && !MUTANT(SETTLED_IGNORES_HOLDERS);
-        survey.has_offers |= peer->source.wanted.count > 0;
         survey.has_debts |= is_owed;
         survey.has_hidden_debts |= is_owed && peer->marker.is_tidy;
         survey.has_old_reader |= peer->is_up && peer->marker.omits_origin;
+    }
+    for (uint32_t i = 0; i < transfers->fetches_max; i++) {
+        const struct fetch *fetch = &transfers->fetches.all[i];
+        if (fetch->id != 0) {
+            const struct store_peer *source = fetch_only_source(transfers, fetch);
+            survey.excused_ns =
+                time_earlier(survey.excused_ns, source != NULL ? source->excuses_ns : 0);
+        }
     }
     return survey;
 }
@@ -75,28 +95,27 @@ static bool is_complete(const struct henge_transfers *transfers) {
     return transfers->disk.standing == STANDING_TRUSTED && holdings_have_next(&transfers->holdings);
 }
 
-bool tidiness_is_idle(const struct henge_transfers *transfers) {
+bool tidiness_has_only_own_ranges(const struct henge_transfers *transfers) {
     return peer_is_steady(transfers->self) &&
-           stored_digest(transfers) == peer_digest(transfers->self) && is_complete(transfers) &&
-           !fetches_are_running(transfers) && !survey_of(transfers).has_offers;
+           stored_digest(transfers) == peer_digest(transfers->self) && is_complete(transfers);
 }
 
-static uint64_t grace_ns(const struct henge_transfers *transfers) {
-    const uint64_t quarter_ns = transfers->release.keep_ns / 4;
-    return quarter_ns + hash64_pair(transfers->self->id, 0) % quarter_ns;
+/* Otherwise, a poll is requested for that time. */
+static bool has_come(struct henge_transfers *transfers, uint64_t due_ns) {
+    if (transfers->now_ns < due_ns) {
+        transfers->tidiness.next_ns = time_earlier(transfers->tidiness.next_ns, due_ns);
+    }
+    return transfers->now_ns >= due_ns && !MUTANT(FETCH_CONCEALED);
 }
 
 /* Returns whether a cause of untidiness has to be advertised. While it is excused, its grace period
  * starts again. */
 static bool is_overdue(struct henge_transfers *transfers, bool holds, bool is_excused,
                        uint64_t *due_ns) {
-    if (is_excused || MUTANT(FETCH_CONCEALED)) {
+    if (is_excused) {
         *due_ns = transfers->now_ns + grace_ns(transfers);
     }
-    if (holds && !is_excused && transfers->now_ns < *due_ns) {
-        transfers->tidiness.next_ns = time_earlier(transfers->tidiness.next_ns, *due_ns);
-    }
-    return holds && transfers->now_ns >= *due_ns;
+    return holds && has_come(transfers, *due_ns);
 }
 
 /* The causes of untidiness that the marker has to show. */
@@ -106,7 +125,7 @@ struct causes {
 
 static struct causes find_causes(struct henge_transfers *transfers, const struct survey *survey) {
     struct tidiness *tidiness = &transfers->tidiness;
-    const bool is_fetching = survey->has_offers || fetches_are_running(transfers);
+    const bool is_fetching = survey->excused_ns != TIME_NEVER;
     const bool is_paused = survey->has_objection;
     tidiness->next_ns = TIME_NEVER;
     /* Version 0.7.0 takes a member that has stalled for tidy, so nothing is kept from it. */
@@ -114,7 +133,8 @@ static struct causes find_causes(struct henge_transfers *transfers, const struct
         return (struct causes){is_fetching, survey->has_debts, survey->has_outstanding};
     }
     struct causes causes;
-    causes.fetches = is_overdue(transfers, is_fetching, is_paused, &tidiness->fetches_ns);
+    causes.fetches = is_overdue(transfers, is_fetching, is_paused, &tidiness->fetches_ns) &&
+                     has_come(transfers, survey->excused_ns);
     causes.debts = is_overdue(transfers, survey->has_hidden_debts,
                               is_paused || !survey->has_hidden_debts, &tidiness->debts_ns);
     causes.outstanding =
@@ -125,9 +145,13 @@ static struct causes find_causes(struct henge_transfers *transfers, const struct
     return causes;
 }
 
-/* Only its own ranges are worth advertising: with any others, it is not confined either way. */
+/* Only its own ranges are worth advertising: with any others, it is not confined either way. But
+ * during a check, its rings are unreliable, so what it has advertised stands. */
 static uint32_t extent_of(const struct henge_transfers *transfers, uint32_t stored) {
-    return peer_is_steady(transfers->self) && stored == peer_digest(transfers->self) ? stored : 0;
+    const bool is_own = peer_is_steady(transfers->self) && stored == peer_digest(transfers->self);
+    const bool is_unchanged =
+        transfers->disk.standing == STANDING_CHECKING && stored == transfers->self->extent;
+    return is_own || is_unchanged ? stored : 0;
 }
 
 void tidiness_begin(struct henge_transfers *transfers, struct marker *marker) {
@@ -146,12 +170,14 @@ bool tidiness_mark(struct henge_transfers *transfers, struct marker *marker, uin
         self->is_in_ring[HENGE_RING_NEXT] ? marker->digest : marker_digest_of(0);
     const bool is_tidy = stored != 0 && stored == advertised && is_complete(transfers) &&
                          !causes.fetches && !causes.debts;
-    tidiness->tidy_ns = is_tidy ? time_earlier(tidiness->tidy_ns, transfers->now_ns) : TIME_NEVER;
+    /* A store that is untidy anyway remains the excuse of those that fetch from it. */
+    const bool is_done = is_tidy && (!survey.has_debts || survey.has_objection);
+    tidiness->tidy_ns = is_done ? time_earlier(tidiness->tidy_ns, transfers->now_ns) : TIME_NEVER;
     /* While another store objects, a further fetch would not have to be advertised. */
     const bool is_free = survey.has_objection && marker->digest != self->marker.digest;
     marker->is_tidy =
         is_tidy && (self->marker.is_tidy || is_free ||
-                    transfers->now_ns - tidiness->tidy_ns >= TIDY_PAUSE_NS + delay_ns);
+                    (is_done && transfers->now_ns - tidiness->tidy_ns >= TIDY_PAUSE_NS + delay_ns));
     marker->extent = marker->is_tidy ? 0 : extent_of(transfers, stored);
     /* An objection that has become needless can wait for the next announcement. */
     return marker->is_tidy != self->marker.is_tidy ||

@@ -260,6 +260,9 @@ void fetches_check_owned(struct henge_transfers *transfers);
 void fetches_cancel_fills(struct henge_transfers *transfers, const struct ranges *ranges);
 void fetches_cancel_all(struct henge_transfers *transfers);
 bool fetches_are_running(const struct henge_transfers *transfers);
+/* Returns the source of a handoff, or NULL for a fill or if that member is forgotten. */
+struct store_peer *fetch_only_source(const struct henge_transfers *transfers,
+                                     const struct fetch *fetch);
 /* Cancels the fetches that can no longer achieve anything. */
 void fetches_check_sources(struct henge_transfers *transfers);
 /* These return false if there is no event. */
@@ -315,8 +318,8 @@ static inline bool ownership_has_begun(const struct henge_transfers *transfers) 
 }
 
 /* tidiness.c */
-/* Returns whether this store has its ranges and nothing else, and has nothing to fetch. */
-bool tidiness_is_idle(const struct henge_transfers *transfers);
+/* Returns whether this store has all of its ranges, and nothing else. */
+bool tidiness_has_only_own_ranges(const struct henge_transfers *transfers);
 /* These set the marker's is_tidy and extent. The second needs its new digest, and returns whether
  * it must be announced. Good news waits for delay_ns. */
 void tidiness_begin(struct henge_transfers *transfers, struct marker *marker);

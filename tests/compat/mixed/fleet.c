@@ -284,6 +284,30 @@ unsigned fleet_with_majority(void) {
     return set;
 }
 
+static bool has_settled_range(int host) {
+    enum { SAMPLES = 200 };
+    const struct machine *machine = &fleet.machines[host];
+    struct henge_reader *reader;
+    const struct henge_view *view;
+    bool has_any = false;
+    cr_assert_eq(CALL(host, reader_create)(machine->node, "test", &reader), HENGE_OK);
+    CALL(host, reader_begin)(reader, &view);
+    for (uint64_t hash = 1, i = 0; i < SAMPLES; i++, hash += UINT64_MAX / SAMPLES) {
+        has_any |= CALL(host, transfers_view_is_settled)(machine->transfers, view, hash - 1, hash);
+    }
+    CALL(host, reader_end)(reader);
+    CALL(host, reader_destroy)(reader);
+    return has_any;
+}
+
+unsigned fleet_with_settled_range(void) {
+    unsigned set = 0;
+    FOR_EACH(host, running()) {
+        set |= has_settled_range(host) ? HOST(host) : 0;
+    }
+    return set;
+}
+
 static unsigned ring_on(int host, enum henge_ring_which which) {
     struct henge_reader *reader;
     const struct henge_view *view;

@@ -31,6 +31,8 @@ void fleet_crash(unsigned set);
 void fleet_move(unsigned set, int side);
 
 unsigned fleet_with_majority(void);
+/* The hosts on which any range is settled. */
+unsigned fleet_with_settled_range(void);
 /* The members of this host's current ring. */
 unsigned fleet_ring_on(int host);
 unsigned fleet_next_ring_on(int host);

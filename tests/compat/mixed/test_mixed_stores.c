@@ -89,3 +89,28 @@ Test(mixed_stores, former_servers_of_the_older_release_form_no_second_majority) 
     fleet_run(3 * MINUTE);
     cr_assert_eq(fleet_with_majority(), remaining);
 }
+
+/* Returns the hosts that still settle ranges while the repair of a restarted one is stuck. */
+static unsigned restart_and_stall(int host) {
+    fleet_crash(HOST(host));
+    fleet_stall_fetches(HOST(host));
+    fleet_start(HOST(host), 0);
+    fleet_run(2 * MINUTE);
+    const unsigned settled = fleet_with_settled_range();
+    fleet_crash(HOST(host));
+    fleet_stall_fetches(0);
+    fleet_start(HOST(host), 0);
+    fleet_run(2 * MINUTE);
+    return settled;
+}
+
+Test(mixed_stores, both_releases_pause_and_resume_the_collection_of_tombstones) {
+    const unsigned all = HOSTS(0, 5), upgraded = HOSTS(0, 2);
+    form_and_upgrade(all, upgraded, 5);
+    fleet_run(2 * MINUTE);
+    cr_assert_eq(fleet_with_settled_range(), all);
+    cr_expect_eq(restart_and_stall(1) & ~(HOST(0) | HOST(2)), 0);
+    cr_expect_eq(fleet_with_settled_range(), all);
+    cr_expect_eq(restart_and_stall(4), 0);
+    cr_expect_eq(fleet_with_settled_range(), all);
+}

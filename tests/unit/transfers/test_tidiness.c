@@ -52,11 +52,7 @@ static void form_zones(void) {
 
 TestSuite(tidiness, .init = init, .fini = stores_end, .timeout = 240);
 
-Test(tidiness, a_restart_pauses_only_its_own_ranges_and_nobody_else_gossips) {
-    form_zones();
-    stores_stop(3);
-    run(2 * SECOND);
-    start_with_disk(3, 0);
+static void expect_a_quiet_restart_of_h3(void) {
     for (uint64_t ms = 0; ms < KEEP / 2; ms += SECOND) {
         run(SECOND);
         cr_assert_eq(settled_share(0), 1, "members of one zone share no range");
@@ -67,6 +63,34 @@ Test(tidiness, a_restart_pauses_only_its_own_ranges_and_nobody_else_gossips) {
         cr_expect_eq(settled_share(i), 1, "h%d", i);
         cr_expect(i == 3 || updates_of(i) == 0, "h%d", i);
     }
+}
+
+Test(tidiness, a_restart_pauses_only_its_own_ranges_and_nobody_else_gossips) {
+    form_zones();
+    restart(3, 0);
+    const uint32_t first = own_record(3).version;
+    expect_a_quiet_restart_of_h3();
+    cr_expect_leq(own_record(3).version - first, 2, "it is trusted, and then tidy");
+}
+
+Test(tidiness, even_if_the_store_opens_before_the_join) {
+    form_zones();
+    stores_stop(3);
+    run(2 * SECOND);
+    start_with_disk(3, -1);
+    stores_run(200);
+    cr_assert_eq(host_join(3, 0, HOSTS_WAIT_MS), HENGE_OK);
+    expect_a_quiet_restart_of_h3();
+}
+
+Test(tidiness, or_long_after_it) {
+    form_zones();
+    stores_stop(3);
+    cr_assert_eq(host_start(3), HENGE_OK);
+    cr_assert_eq(host_join(3, 0, HOSTS_WAIT_MS), HENGE_OK);
+    run(5 * SECOND);
+    stores_open(3, 0, NULL);
+    expect_a_quiet_restart_of_h3();
 }
 
 Test(tidiness, a_join_is_gossiped_only_by_those_that_lose_ranges) {
