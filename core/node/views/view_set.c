@@ -1,6 +1,7 @@
 /* core/node/views/view_set.c - see view_set.h. */
 #include "core/node/views/view_set.h"
 #include "base/assert.h"
+#include "membership/state/store_marker.h"
 
 static void increment(_Atomic uint64_t *count) {
     const uint64_t old = atomic_load_explicit(count, memory_order_relaxed);
@@ -43,6 +44,9 @@ void view_set_close(struct view_set *set) {
 }
 
 /* How many views may be alive. */
+
+_Static_assert(STORE_LINKS_MAX * sizeof(struct marker) <= VIEW_MARKERS_BYTES,
+               "a view's reservation must cover the parsed markers");
 
 /* A lower bound on the reservation for one view: its members, and a current and a next ring. */
 static uint64_t reserved_bytes(const struct view_limits *limits) {

@@ -19,8 +19,10 @@
 
 /* What henge_memory_bound reserves in each view. */
 enum {
-    /* The header, a pointer to each key and value, the encoding, and the strings. */
-    VIEW_RECORD_BYTES = 256 + 2 * HENGE_METADATA_PAIRS_MAX * 8 + 2 * RECORD_ENCODED_BYTES_MAX,
+    VIEW_MARKERS_BYTES = 2304, /* of one record: see markers_parse */
+    /* The header, a pointer to each key and value, the markers, the encoding, and the strings. */
+    VIEW_RECORD_BYTES =
+        256 + 2 * HENGE_METADATA_PAIRS_MAX * 8 + VIEW_MARKERS_BYTES + 2 * RECORD_ENCODED_BYTES_MAX,
     VIEW_MEMBER_BYTES = 64,
     VIEW_POINT_BYTES = 32,        /* the point, and its share of a half-full cell */
     VIEW_COMPACT_POINT_BYTES = 10 /* compact rings have few cells */

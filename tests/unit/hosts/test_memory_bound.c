@@ -2,6 +2,7 @@
  * the messages of its members are handed to its gossip half. */
 #include "base/hash.h"
 #include "core/runtime/runtime_internal.h"
+#include "membership/state/store_marker.h"
 #include "membership/wire/wire.h"
 #include "tests/support/hooked_allocator.h"
 #include "tests/support/hosts.h"
@@ -79,11 +80,12 @@ static void hear(const struct update *update) {
     receive(&writer, 0);
 }
 
-/* With 64 pairs and the largest encoding. A few members join or drain, other ones in each round, so
- * that each view has two rings of its own. */
+/* With 64 pairs, the most markers, and the largest encoding. A few members join or drain, other
+ * ones in each round, so that each view has two rings of its own. */
 static void hear_largest(uint32_t number, uint32_t round) {
     static const char text[] = "abcdefghijklmnopqrstuvwxyzabcdefghijklmnopqrstuvwxyzabcdefghijk";
-    char name[16], keys[HENGE_METADATA_PAIRS_MAX][4];
+    static const char marker[] = "0 0 1 0 0";
+    char name[16], keys[HENGE_METADATA_PAIRS_MAX][16];
     uint8_t encoded[RECORD_ENCODED_BYTES_MAX];
     struct record_fields fields = {
         .name = name,
@@ -100,8 +102,11 @@ static void hear_largest(uint32_t number, uint32_t round) {
     fields.ring_state = number == 50 + round ? HENGE_RING_DRAINING : fields.ring_state;
     fields.name_bytes = (uint8_t)snprintf(name, sizeof(name), "m%u", number);
     for (unsigned i = 0; i < HENGE_METADATA_PAIRS_MAX; i++) {
-        snprintf(keys[i], sizeof(keys[i]), "%02u", i);
-        fields.metadata[i] = (struct record_pair){keys[i], text, 2, 12};
+        const bool is_marker = i >= HENGE_METADATA_PAIRS_MAX - STORE_LINKS_MAX;
+        const int key_bytes =
+            snprintf(keys[i], sizeof(keys[i]), "%s%02u", is_marker ? STORE_MARKER_PREFIX : "", i);
+        fields.metadata[i] = (struct record_pair){keys[i], marker, (uint8_t)key_bytes,
+                                                  is_marker ? sizeof(marker) - 1 : 3};
     }
     fields.zone_bytes = fields.region_bytes = 50;
     fields.role_bytes = (uint8_t)(RECORD_ENCODED_BYTES_MAX - record_encoding_bytes(&fields));
@@ -112,6 +117,11 @@ static void hear_largest(uint32_t number, uint32_t round) {
                           .liveness = {GENERATION, round, .status = HENGE_ALIVE},
                           .encoded = encoded,
                           .encoded_bytes = sizeof(encoded)});
+}
+
+static const struct record *record_of(const char *name) {
+    const struct membership *membership = hosts[0].node->gossip->membership;
+    return membership_member(membership, membership_find(membership, hash64_text(name)))->record;
 }
 
 static void ask_for_tables(void) {
@@ -185,6 +195,14 @@ static void fill_everything(void) {
         henge_view_unpin(views[i]);
     }
     henge_reader_destroy(reader);
+}
+
+/* With few views, the slack in the bound's other terms would hide a shortfall here. */
+Test(memory_bound, reserves_enough_for_the_largest_record) {
+    begin(100, 20);
+    cr_assert_eq(host_start(0), HENGE_OK);
+    hear_largest(1, 0);
+    cr_assert_leq(record_of("m1")->block_bytes, VIEW_RECORD_BYTES);
 }
 
 Test(memory_bound, holds_with_full_tables_and_the_largest_records, TIER_CI_SANITIZED_LONG) {
