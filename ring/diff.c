@@ -425,8 +425,9 @@ bool ring_diff_next_candidate(struct henge_ring_diff_cursor *cursor,
 
 static bool has_same_name(const struct henge_ring_diff_cursor *cursor, uint16_t old_slot,
                           uint16_t new_slot) {
-    return strcmp(ring_name(cursor->sides[OLD].ring, old_slot),
-                  ring_name(cursor->sides[NEW].ring, new_slot)) == 0;
+    const struct henge_ring *old = cursor->sides[OLD].ring, *new = cursor->sides[NEW].ring;
+    return old->hashes[old_slot] == new->hashes[new_slot] ||
+           strcmp(ring_name(old, old_slot), ring_name(new, new_slot)) == 0;
 }
 
 static bool is_move(const struct henge_ring_diff_cursor *cursor,
@@ -448,9 +449,11 @@ static void mark_changes(const struct henge_ring_diff_cursor *cursor,
     move->gained = (1u << move->new_count) - 1;
     for (uint32_t i = 0; i < move->old_count; i++) {
         for (uint32_t k = 0; k < move->new_count; k++) {
-            if (has_same_name(cursor, move->old_slots[i], move->new_slots[k])) {
+            if ((move->gained >> k & 1) != 0 &&
+                has_same_name(cursor, move->old_slots[i], move->new_slots[k])) {
                 move->lost &= ~(1u << i);
                 move->gained &= ~(1u << k);
+                break;
             }
         }
     }

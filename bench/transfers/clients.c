@@ -2,8 +2,8 @@
 #include "bench/transfers/clients.h"
 #include "bench/transfers/require.h"
 
-/* Each key is then requested every few seconds. */
-enum { KEYS_PER_REQUEST = 200 };
+/* A fiftieth of the keys is then requested in each second. */
+enum { KEYS_PER_REQUEST = 1000 };
 
 /* The owners and pending owners that accept a request. */
 struct replicas {

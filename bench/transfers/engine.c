@@ -42,8 +42,8 @@ static void read_source(struct engine *engine, struct henge_fetch *fetch,
 /* Returns whether the fetch goes on. */
 static bool fetch_step(struct engine *engine, struct henge_fetch *fetch, engine_finder *find) {
     uint32_t slot;
-    const enum henge_status status = henge_fetch_next(fetch, engine->transfers, &slot);
-    if (status == HENGE_OK) {
+    enum henge_status status;
+    while ((status = henge_fetch_next(fetch, engine->transfers, &slot)) == HENGE_OK) {
         const struct henge_view *view;
         henge_reader_begin(engine->reader, &view);
         const struct engine *source = find(view, slot);
@@ -52,7 +52,7 @@ static bool fetch_step(struct engine *engine, struct henge_fetch *fetch, engine_
             read_source(engine, fetch, source);
         }
     }
-    return status == HENGE_OK || status == HENGE_BUSY;
+    return status == HENGE_BUSY;
 }
 
 static void fetch_end(struct engine *engine, uint64_t id) {

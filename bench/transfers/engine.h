@@ -2,7 +2,7 @@
  * writes, follows docs/storage-engines.md, and has no anti-entropy that could hide a mistake.
  *
  * The keys are evenly spaced, so that a range is a run of keys, and a value is only its version.
- * A fetch reads one source in each tick. One thread. */
+ * A fetch takes one tick. One thread. */
 #ifndef BENCH_TRANSFERS_ENGINE_H
 #define BENCH_TRANSFERS_ENGINE_H
 

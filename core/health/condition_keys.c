@@ -165,6 +165,11 @@ static uint32_t unusable_max(const struct henge_ring *ring, uint32_t owners,
     return count;
 }
 
+/* A lookup right at a token takes the slow path. */
+static uint64_t middle_of(const struct henge_ring_range *range) {
+    return range->until - (range->until - range->after - 1) / 2;
+}
+
 static struct outage outage_in(const struct henge_view *view, const struct store_kind *kind,
                                enum henge_ring_which which, uint8_t *copies) {
     const struct henge_ring *ring = view_ring_at(view, kind->ring, which);
@@ -184,7 +189,7 @@ static struct outage outage_in(const struct henge_view *view, const struct store
         struct henge_ring_range range;
         struct henge_route route;
         if (filled_range_at(ring, i, &range) &&
-            henge_ring_owners(ring, range.until, kind->replicas, &route) == HENGE_OK &&
+            henge_ring_owners(ring, middle_of(&range), kind->replicas, &route) == HENGE_OK &&
             !is_available(kind, &route, copies)) {
             outage.share += ((double)(range.until - range.after - 1) + 1) / 0x1p64;
         }
