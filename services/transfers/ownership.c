@@ -46,7 +46,7 @@ static bool note_move(struct henge_transfers *transfers, struct change *change,
                       enum henge_ring_which which, const struct henge_ring_move *move,
                       struct range range) {
     struct memory *memory = &transfers->memory;
-    bool has_memory = ranges_add(&change->moved, memory, range);
+    bool has_memory = true;
     if (which == HENGE_RING_NEXT && transfers->disk.id != 0) {
         has_memory &=
             ranges_add_part(&change->regrouped, memory, range, &transfers->holdings.owned);
@@ -88,28 +88,43 @@ static bool note_move(struct henge_transfers *transfers, struct change *change,
     return has_memory;
 }
 
+/* The rings from `first` to `last` must be the same, both before and after the change. */
 static bool note_moves(struct henge_transfers *transfers, struct change *change,
-                       enum henge_ring_which which) {
-    const struct henge_ring *ring = change->rings->ring[which];
+                       enum henge_ring_which first, enum henge_ring_which last) {
+    const struct henge_ring *old = transfers->rings.of[first], *ring = change->rings->ring[first];
     struct henge_ring_diff_cursor cursor;
     struct henge_ring_move move;
-    bool has_memory =
-        ranges_unite(&change->owns[which], &transfers->memory, &transfers->holdings.owns[which]);
-    if (henge_ring_fingerprint(ring) == henge_ring_fingerprint(transfers->rings.of[which]) ||
-        henge_ring_diff_begin(transfers->rings.of[which], ring, transfers->replicas, &cursor) !=
-            HENGE_OK) {
-        return has_memory;
+    if (henge_ring_fingerprint(ring) == henge_ring_fingerprint(old) ||
+        henge_ring_diff_begin(old, ring, transfers->replicas, &cursor) != HENGE_OK) {
+        return true;
     }
-    has_memory = has_memory && visit_members(transfers, ring, NULL);
+    bool has_memory = visit_members(transfers, ring, NULL);
     while (has_memory && henge_ring_diff_next(&cursor, &move) == HENGE_OK) {
         struct range parts[2];
         const int count =
             (move.lost | move.gained) == 0 ? 0 : range_split(move.after, move.until, parts);
         for (int i = 0; i < count; i++) {
-            has_memory &= note_move(transfers, change, which, &move, parts[i]);
+            has_memory &= ranges_add(&change->moved, &transfers->memory, parts[i]);
+            for (enum henge_ring_which which = first; which <= last; which++) {
+                has_memory &= note_move(transfers, change, which, &move, parts[i]);
+            }
         }
     }
     return has_memory;
+}
+
+/* Unless a member joins or drains, one diff serves both rings. */
+static bool note_all_moves(struct henge_transfers *transfers, struct change *change) {
+    const struct henge_ring *const *old = transfers->rings.of, *const *rings = change->rings->ring;
+    if (!ranges_unite(&change->owns[0], &transfers->memory, &transfers->holdings.owns[0]) ||
+        !ranges_unite(&change->owns[1], &transfers->memory, &transfers->holdings.owns[1])) {
+        return false;
+    }
+    if (old[0] == old[1] && rings[0] == rings[1]) {
+        return note_moves(transfers, change, HENGE_RING_CURRENT, HENGE_RING_NEXT);
+    }
+    return note_moves(transfers, change, HENGE_RING_CURRENT, HENGE_RING_CURRENT) &&
+           note_moves(transfers, change, HENGE_RING_NEXT, HENGE_RING_NEXT);
 }
 
 /* The pending owners have a drained member's data, even if they do not own it right away. */
@@ -214,8 +229,7 @@ static bool prepare(struct henge_transfers *transfers, struct change *change, bo
         change->was_draining |=
             peer->is_in_ring[HENGE_RING_CURRENT] && !peer->is_in_ring[HENGE_RING_NEXT];
     }
-    if (!note_moves(transfers, change, HENGE_RING_CURRENT) ||
-        !note_moves(transfers, change, HENGE_RING_NEXT)) {
+    if (!note_all_moves(transfers, change)) {
         return false;
     }
     *has_moved_out = change->moved.count > 0;
