@@ -112,8 +112,9 @@ static enum henge_status take_input(struct henge_transfers *transfers, uint32_t 
     if (has_memory) {
         creation_step(transfers, input.must_initialize);
     }
-    /* The notice of an absence can come after the majority is back, which would be too late. */
-    if (input.has_lost_majority && transfers->disk.is_covered) {
+    /* The notice of an absence can come after the majority is back, which would be too late. A
+     * blank disk is no different from a new one, which is not checked either. */
+    if (input.has_lost_majority && transfers->disk.is_covered && !transfers->creation.is_blank) {
         schedule_add(&transfers->schedule, CHORE_DOUBT_DISK);
     }
     react(transfers);

@@ -146,9 +146,11 @@ static struct causes find_causes(struct henge_transfers *transfers, const struct
 }
 
 /* Only its own ranges are worth advertising: with any others, it is not confined either way. But
- * during a check, its rings are unreliable, so what it has advertised stands. */
+ * during a check, its rings are unreliable, so what it has advertised stands. And a blank disk's
+ * ranges change whenever another founder chooses its tokens. */
 static uint32_t extent_of(const struct henge_transfers *transfers, uint32_t stored) {
-    const bool is_own = peer_is_steady(transfers->self) && stored == peer_digest(transfers->self);
+    const bool is_own = !transfers->creation.is_blank && peer_is_steady(transfers->self) &&
+                        stored == peer_digest(transfers->self);
     const bool is_unchanged =
         transfers->disk.standing == STANDING_CHECKING && stored == transfers->self->extent;
     return is_own || is_unchanged ? stored : 0;

@@ -164,3 +164,18 @@ Test(tidiness, the_value_of_henge_arrived_is_maintained_on_request) {
     cr_expect_eq(own_record(0).arrived, 0);
     cr_expect_eq(own_record(1).arrived, own_record(1).fingerprint);
 }
+
+/* Every choice changes the ring, and with it the ranges of the founders that have chosen before. */
+Test(tidiness, a_founder_does_not_gossip_for_each_choice_of_tokens) {
+    stores_initializes[0] = false;
+    for (int i = 0; i < SERVERS; i++) {
+        hosts[i].config.ring_token_choices = 0;
+        start_empty(i, i == 0 ? -1 : 0);
+        stores_run(20);
+        versions[i] = own_record(i).version;
+    }
+    run(30 * SECOND);
+    for (int i = 0; i < SERVERS; i++) {
+        cr_expect_eq(updates_of(i), 1, "h%d: %u", i, updates_of(i));
+    }
+}
