@@ -129,7 +129,7 @@ static void take_offer(struct henge_transfers *transfers, struct store_peer *pee
         ranges_subtract(&parts, memory, &transfers->holdings.complete) &&
         ranges_subtract(&parts, memory, &peer->source.taken)) {
         for (uint32_t i = 0; i < parts.count; i++) {
-            (void)peer_table_add_holds(&transfers->peers, peer, parts.all[i]);
+            (void)roster_add_holds(transfers, peer, parts.all[i]);
         }
     }
     ranges_clear(&parts, memory);

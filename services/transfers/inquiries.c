@@ -167,7 +167,7 @@ static void suspect_outsiders(struct henge_transfers *transfers, const struct pl
         struct store_peer *peer = candidate_peer(transfers, &plan->candidates[i]);
         if (peer != NULL && peer_is_paired(peer) && !peer_is_in_a_ring(peer) &&
             !peer->marker.is_clear && plan->candidates[i].state != CANDIDATE_ANSWERED) {
-            (void)peer_table_add_holds(&transfers->peers, peer, plan->range);
+            (void)roster_add_holds(transfers, peer, plan->range);
         }
     }
 }
@@ -395,7 +395,7 @@ static bool take_holders(struct henge_transfers *transfers, const struct store_e
             ranges_have(&peer->holds, range)) {
             continue;
         }
-        if (!peer_table_add_holds(&transfers->peers, peer, range)) {
+        if (!roster_add_holds(transfers, peer, range)) {
             return false;
         }
         if (!peer->is_up) {

@@ -96,6 +96,14 @@ void roster_take_holder(struct henge_transfers *transfers, struct store_peer *pe
     }
 }
 
+bool roster_add_holds(struct henge_transfers *transfers, struct store_peer *peer,
+                      struct range range) {
+    if (!ranges_have(&peer->holds, range)) {
+        schedule_save_soon(&transfers->schedule, transfers->now_ns);
+    }
+    return peer_table_add_holds(&transfers->peers, peer, range);
+}
+
 void roster_take_out(struct henge_transfers *transfers, struct store_peer *peer,
                      uint64_t generation) {
     if (!peer->is_up && peer->generation <= generation) {

@@ -201,6 +201,9 @@ void roster_take_holder(struct henge_transfers *transfers, struct store_peer *pe
                         uint64_t generation);
 void roster_take_out(struct henge_transfers *transfers, struct store_peer *peer,
                      uint64_t generation);
+/* The peer says that it has data in the range, or another store does. */
+bool roster_add_holds(struct henge_transfers *transfers, struct store_peer *peer,
+                      struct range range);
 void roster_markers_requested(const struct henge_transfers *transfers, struct store_peer *peer);
 void roster_take_markers(struct henge_transfers *transfers, struct store_peer *peer,
                          const struct store_header *header, struct bytes_reader *reader);

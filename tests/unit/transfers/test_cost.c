@@ -1,5 +1,5 @@
 /* tests/unit/transfers/test_cost.c - the fetches and the saves that a change costs. */
-#include "services/transfers/state.h"
+#include "services/transfers/transfers_internal.h"
 #include "tests/unit/transfers/quorum_stores.h"
 #include <sys/stat.h>
 
@@ -223,6 +223,19 @@ Test(cost, arrivals_are_saved_together) {
     const struct writes writes = refill_slowly();
     cr_assert_gt(stores[1][0].fetches, OWN_RANGES / 2);
     cr_expect_leq(writes.bytes, 4 * (uint64_t)writes.last.st_size);
+}
+
+Test(cost, a_new_holder_is_not_saved_as_late_as_an_arrival) {
+    struct writes writes = {.bytes = 0};
+    replace_disk();
+    run(10 * SECOND);
+    struct henge_transfers *transfers = stores[1][0].transfers;
+    struct store_peer *holder = peer_table_find(&transfers->peers, hash64_text("h0"));
+    cr_assert_eq(stat(stores_state_file(1), &writes.last), 0);
+    cr_assert(roster_add_holds(transfers, holder, (struct range){0, UINT64_MAX}));
+    run(4 * SECOND);
+    count_writes(&writes, 1);
+    cr_expect_gt(writes.bytes, 0);
 }
 
 Test(cost, a_member_that_has_reported_its_ranges_keeps_them_in_a_crash) {
