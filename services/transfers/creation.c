@@ -245,9 +245,29 @@ void creation_step(struct henge_transfers *transfers, bool is_requested) {
 
 /* --- Reporting --- */
 
+/* Such a member makes `initialize` fail. Returns NULL if there is none. */
+static const struct store_peer *find_dead_member_of_store(const struct henge_transfers *transfers) {
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
+        if (!peer->is_up && !peer->is_out && peer->marker.origin != ORIGIN_NONE) {
+            return peer;
+        }
+    }
+    return NULL;
+}
+
 static void describe_wait(const struct henge_transfers *transfers, uint32_t founders,
                           struct henge_condition_state *state) {
     const uint32_t wanted = transfers->env->config->topology_init_members;
+    const struct store_peer *dead = find_dead_member_of_store(transfers);
+    if (dead != NULL) {
+        CONDITION_CAUSE(state,
+                        "no key is available, because the members that belong to a store are "
+                        "down, such as %s",
+                        dead->name);
+        CONDITION_REMEDY(state, "start them, or check the network; if the store has never had any "
+                                "data, you can instead evict them and run 'henge init' again");
+        return;
+    }
     if (founders < wanted) {
         CONDITION_CAUSE(state,
                         "no key is available, because a new store needs %u members "

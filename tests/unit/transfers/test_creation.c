@@ -106,6 +106,22 @@ Test(creation, a_dead_member_of_a_store_prevents_it_until_it_is_evicted) {
     cr_expect_eq(initialize(1), HENGE_OK);
 }
 
+/* The others wait for a steady ring before they enter the store, and h0 crashes meanwhile. */
+Test(creation, the_condition_names_an_initializer_that_has_died) {
+    stores_options.settle_ms = 30000;
+    start_group(0, 2);
+    run(3 * SECOND);
+    cr_assert_eq(initialize(0), HENGE_OK);
+    run(SECOND);
+    stores_stop(0);
+    run(60 * SECOND);
+    expect_waiting(1, 2, "are down, such as h0");
+    cr_assert_eq(henge_node_evict(hosts[1].node, "h0"), HENGE_OK);
+    run(5 * SECOND);
+    expect_waiting(1, 2, "no new store has been initialized");
+    cr_expect_eq(initialize(1), HENGE_OK);
+}
+
 Test(creation, init_members_waits_for_that_many) {
     for (int i = 0; i < HOSTS_MAX; i++) {
         hosts[i].config.topology_init_members = 3;
