@@ -16,7 +16,7 @@ enum {
     MAJORITY_PERIODS = 60,
     TRAFFIC_PERIODS = 120,
     WINDOW_PERIODS = 10,
-    /* Per host and period. An idle host sends two packets and receives two, and takes about 240
+    /* Per host and period. An idle host sends two packets and receives two, and takes about 220
      * bytes of the uplink of one of three zones. */
     UPLINK_BYTES_MIN = 2800,
     READ_PACKETS_MIN = 50,
