@@ -5,8 +5,8 @@
  *                      [REPLICAS PERCENT [BLOCKER [MISSING [DISK STATE [EXTENT]]]]][/ORIGIN]
  *
  * The fields are hexadecimal numbers, and struct marker describes them. STATE has `standing` in
- * bits 0 to 2, `is_covered` in bit 3, `is_tidy` in bit 4, `checks` in bits 8 to 15, and
- * `is_restored` in bit 16. Bits 5 to 7 are ignored.
+ * bits 0 to 2, `is_covered` in bit 3, `is_tidy` in bit 4, `haste` in bits 5 to 7, `checks` in bits
+ * 8 to 15, and `is_restored` in bit 16. Version 0.7.0 has something else in bits 5 to 7.
  *
  * Markers pace joins, drains and restarts. They are never evidence for a DELETE, because a digest
  * recurs when a ring changes back. */
@@ -20,7 +20,8 @@
 enum {
     STORE_LINKS_MAX = 32, /* stores per node */
     STORE_MARKER_BYTES = 112,
-    MARKER_NO_MAJORITY = UINT8_MAX /* see `missing` */
+    MARKER_NO_MAJORITY = UINT8_MAX, /* see `missing` */
+    MARKER_HASTE_MAX = 7
 };
 
 /* Values of `origin` (services/transfers/origin.h). */
@@ -62,6 +63,7 @@ struct marker {
     bool is_covered, is_restored;
     bool is_tidy;    /* see services/transfers/tidiness.c */
     uint32_t extent; /* unless it is tidy: see marker_extent */
+    uint8_t haste;   /* how often the default keep_ms must be halved not to exceed its own */
     uint8_t checks;  /* changes whenever it becomes TRUSTED */
 };
 

@@ -11,6 +11,8 @@
 /* The pause before an announcement that only shows more progress, and the steps that it shows. */
 #define PROGRESS_PAUSE_NS (2 * NS_PER_S)
 enum { PROGRESS_STEP_PERCENT = 10 };
+/* The longest wait for a second ring change. Stop checks and waiting members need the digest. */
+#define DIGEST_PAUSE_NS (1 * NS_PER_S)
 
 static struct outlook outlook_of(const struct henge_transfers *transfers) {
     struct outlook outlook = {
@@ -91,7 +93,7 @@ uint64_t own_marker_digest_ns(const struct henge_transfers *transfers) {
     /* A joiner changes the ring twice if it has to choose its tokens. */
     const bool may_wait = transfers->self->marker.digest != 0;
     return transfers->rings.changed_ns + own_marker_delay_ns(transfers) +
-           (may_wait ? transfers->settle_ns : 0);
+           (may_wait ? min_of(transfers->settle_ns, DIGEST_PAUSE_NS) : 0);
 }
 
 /* Returns what to announce instead of `announced`, given the value that stands for the next ring. A

@@ -445,6 +445,7 @@ static void evaluate_peers(struct henge_transfers *transfers) {
     transfers->roster.has_outsiders = false;
     transfers->roster.foreign_origin = ORIGIN_NONE;
     transfers->roster.holders_missing = 0;
+    transfers->roster.haste = 0;
     for (uint32_t i = peers->count; i-- > 0;) {
         struct store_peer *peer = peers->all[i];
         if (peer != transfers->self) {
@@ -459,6 +460,9 @@ static void evaluate_peers(struct henge_transfers *transfers) {
         is_covered &= !is_known || !peer->disk.is_uncovered;
         reachable += is_known && peer->is_up && !peer->is_suspect;
         transfers->roster.holders_missing += is_known && !peer->is_up && !peer_is_in_a_ring(peer);
+        if (peer->is_up) {
+            transfers->roster.haste = max_of(transfers->roster.haste, (uint32_t)peer->marker.haste);
+        }
         transfers->roster.has_outsiders |=
             peer_is_paired(peer) && !peer->is_in_ring[HENGE_RING_CURRENT];
         if (peer->is_out && !peer_is_in_a_ring(peer)) {

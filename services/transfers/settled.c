@@ -32,9 +32,10 @@ static bool is_ready(const struct henge_transfers *transfers, const struct store
             peer->marker.is_tidy && !peer_is_owed(peer) && peer->source.wanted.count == 0);
 }
 
+/* The others keep quiet while this store's marker objects, so that marker counts here too. */
 bool settled_waits_for(const struct henge_transfers *transfers, const struct store_peer *peer) {
-    return peer == transfers->self ? !tidiness_has_only_own_ranges(transfers)
-                                   : peer_is_outstanding(peer) || !is_confined(peer);
+    return !is_confined(peer) || (peer == transfers->self ? !tidiness_has_only_own_ranges(transfers)
+                                                          : peer_is_outstanding(peer));
 }
 
 /* Returns since when every store has been confined and this one complete, or TIME_NEVER. */

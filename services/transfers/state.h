@@ -77,6 +77,7 @@ struct roster {
     _Atomic bool sees_majority;
     uint64_t foreign_origin;  /* of a member of another store that is up (origin.h), or 0 */
     uint32_t holders_missing; /* those that are down, and in neither ring */
+    uint32_t haste;           /* the highest in the markers of the stores that are up */
 };
 
 /* creation.c */

@@ -16,10 +16,11 @@
  *     a debt                 the owner is untidy, or it has only begun  a grace period
  *     an outstanding disk    it has only begun                          a grace period
  *
- * The grace period is at most half of keep_ms, and the rest is for gossip. It differs between
- * members, so the first that objects spares the others. A debt is only an early warning, since the
- * owner advertises its own fetch, and a disk becomes outstanding with a ring change, which is a
- * pause too.
+ * The grace period is at most half of any store's keep_ms, which markers reveal as `haste`. The
+ * rest is for gossip, which has to bring the end of the pause here, and then this marker to the
+ * others. The period differs between members, so the first that objects spares the others. A debt
+ * is only an early warning, since the owner advertises its own fetch, and a disk becomes
+ * outstanding with a ring change, which is a pause too.
  *
  * No datagram takes part, and silence survives a crash or a stall: either pauses the member's own
  * ranges, which are the only ones that it fetches. For the same reason, keys outside the advertised
@@ -29,6 +30,8 @@
 
 /* The pause before a store says that it is tidy, in case another fetch follows. */
 #define TIDY_PAUSE_NS (1 * NS_PER_S)
+/* The keep_ms that a haste of 0 stands for. It is part of the protocol. */
+#define KEEP_NS (60 * NS_PER_S)
 
 /* What this store knows about the others. */
 struct survey {
@@ -40,18 +43,22 @@ struct survey {
 };
 
 static uint64_t grace_ns(const struct henge_transfers *transfers) {
-    const uint64_t quarter_ns = transfers->release.keep_ns / 4;
+    const uint64_t quarter_ns = (KEEP_NS >> transfers->roster.haste) / 4;
     return quarter_ns + hash64_pair(transfers->self->id, 0) % quarter_ns;
 }
 
+/* An excuse starts the grace period again. A store with more haste shortens it. */
+static uint64_t grace_end_ns(const struct henge_transfers *transfers, bool is_excused,
+                             uint64_t before_ns) {
+    const uint64_t end_ns = transfers->now_ns + grace_ns(transfers);
+    return is_excused ? end_ns : time_earlier(before_ns, end_ns);
+}
+
 static struct survey survey_of(struct henge_transfers *transfers) {
-    const uint64_t grace_end_ns = transfers->now_ns + grace_ns(transfers);
     struct survey survey = {.excused_ns = TIME_NEVER};
     FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
         const bool is_owed = peer->is_up && peer_is_owed(peer);
-        if (!peer->marker.is_tidy) {
-            peer->excuses_ns = grace_end_ns;
-        }
+        peer->excuses_ns = grace_end_ns(transfers, !peer->marker.is_tidy, peer->excuses_ns);
         if (peer->source.wanted.count > 0) {
             survey.excused_ns = time_earlier(survey.excused_ns, peer->excuses_ns);
         }
@@ -108,13 +115,10 @@ static bool has_come(struct henge_transfers *transfers, uint64_t due_ns) {
     return transfers->now_ns >= due_ns && !MUTANT(FETCH_CONCEALED);
 }
 
-/* Returns whether a cause of untidiness has to be advertised. While it is excused, its grace period
- * starts again. */
+/* Returns whether a cause of untidiness has to be advertised. */
 static bool is_overdue(struct henge_transfers *transfers, bool holds, bool is_excused,
                        uint64_t *due_ns) {
-    if (is_excused) {
-        *due_ns = transfers->now_ns + grace_ns(transfers);
-    }
+    *due_ns = grace_end_ns(transfers, is_excused, *due_ns);
     return holds && has_come(transfers, *due_ns);
 }
 
@@ -158,6 +162,10 @@ static uint32_t extent_of(const struct henge_transfers *transfers, uint32_t stor
 
 void tidiness_begin(struct henge_transfers *transfers, struct marker *marker) {
     transfers->tidiness.tidy_ns = TIME_NEVER;
+    while (marker->haste < MARKER_HASTE_MAX &&
+           KEEP_NS >> marker->haste > transfers->release.keep_ns) {
+        marker->haste++;
+    }
     marker->extent = extent_of(transfers, stored_digest(transfers));
 }
 
@@ -181,7 +189,8 @@ bool tidiness_mark(struct henge_transfers *transfers, struct marker *marker, uin
         is_tidy && (self->marker.is_tidy || is_free ||
                     (is_done && transfers->now_ns - tidiness->tidy_ns >= TIDY_PAUSE_NS + delay_ns));
     marker->extent = marker->is_tidy ? 0 : extent_of(transfers, stored);
-    /* An objection that has become needless can wait for the next announcement. */
+    /* A needless objection can wait for the announcement that the store is complete, or tidy. */
+    const bool may_wait = self->marker.extent == 0 && (is_done || !is_complete(transfers));
     return marker->is_tidy != self->marker.is_tidy ||
-           (self->marker.extent != 0 && marker->extent != self->marker.extent);
+           (marker->extent != self->marker.extent && !may_wait);
 }

@@ -1,6 +1,7 @@
 /* What stores gossip after a restart, a join or a drain, and which ranges stay settled. */
 #include "membership/state/record.h"
 #include "membership/state/record_marks.h"
+#include "services/transfers/transfers_internal.h"
 #include "tests/unit/transfers/quorum_stores.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -130,21 +131,86 @@ Test(tidiness, a_former_owner_pauses_the_ranges_that_it_has_yet_to_delete) {
     cr_expect_eq(settled_share(JOINER), 1);
 }
 
-Test(tidiness, a_fetch_is_advertised_once_no_other_store_objects) {
-    form_zones();
+/* Restarts h4, whose fetches from h0 then never end. */
+static void fetch_during_an_objection(uint32_t keep_ms) {
     stores_options.fetches_max = 1024; /* so that those from h0 block no others */
     stores_stop(4);
     stores_options.is_restored = true; /* it objects until it has handed off everything */
     restart(8, 0);
     stores_options.is_restored = false;
+    stores_options.keep_ms = keep_ms;
     start_with_disk(4, 0);
     stores[4][0].avoids_host_0 = true;
+}
+
+Test(tidiness, a_fetch_is_advertised_once_no_other_store_objects) {
+    form_zones();
+    fetch_during_an_objection(KEEP);
     run(6 * KEEP);
     cr_assert_eq(henge_transfers_waits_for(stores[2][0].transfers, NULL, 0), 0);
     cr_expect(settled_share(2) < 1, "h4 is still fetching from h0");
     restart(4, 0);
     run(4 * KEEP);
     cr_expect_eq(settled_share(2), 1);
+}
+
+Test(tidiness, a_fetch_is_advertised_in_time_for_the_shortest_keep_ms) {
+    form_zones();
+    stores_options.keep_ms = 30 * KEEP;
+    restart(0, 1);
+    run(KEEP);
+    stores_options.keep_ms = KEEP / 2;
+    restart(2, 1);
+    fetch_during_an_objection(30 * KEEP);
+    for (uint64_t ms = 0; ms < 4 * KEEP; ms += SECOND) {
+        run(SECOND);
+        cr_assert(settled_share(2) < 1, "h4 is still fetching from h0");
+    }
+    cr_expect(settled_share(2) > 0);
+}
+
+/* Leaves h4 as the only store that objects. It then has keep_ms until it deletes. */
+static void lose_ranges_and_restart(void) {
+    stores_options.fetches_max = 1024;
+    stores_options.keep_ms = 10 * KEEP;
+    restart(4, 0);
+    stores_options.keep_ms = KEEP;
+    start_empty(JOINER + 1, 0);
+    run(3 * KEEP);
+    restart(4, 0);
+}
+
+Test(tidiness, a_needless_objection_is_withdrawn_during_a_long_fetch) {
+    form_zones();
+    lose_ranges_and_restart();
+    stores[4][0].avoids_host_0 = true;
+    run(4 * KEEP);
+    cr_assert_gt(stores[4][0].deletes, 0);
+    cr_expect_eq(settled_share(1), 1, "it shares no range with h4");
+}
+
+Test(tidiness, a_store_heeds_its_own_objection) {
+    form_zones();
+    lose_ranges_and_restart();
+    for (uint64_t ms = 0; ms < 3 * KEEP; ms += 100) {
+        stores_run(100);
+        const struct henge_transfers *transfers = stores[4][0].transfers;
+        cr_assert(transfers->self->extent != 0 || transfers->settling.calm_ns == TIME_NEVER);
+    }
+    cr_expect_eq(settled_share(4), 1);
+}
+
+Test(tidiness, a_cancelled_join_is_not_waited_for_until_settle_ms) {
+    form_zones();
+    stores_options.settle_ms = 2 * KEEP;
+    restart(0, 1);
+    start_empty(JOINER, 0);
+    stores[JOINER][0].is_stuck = true;
+    run(3 * KEEP);
+    cr_assert_eq(henge_node_leave(hosts[JOINER].node, 5 * SECOND), HENGE_OK);
+    stores_stop(JOINER);
+    run(KEEP / 2);
+    cr_expect_eq(henge_transfers_waits_for(stores[1][0].transfers, NULL, 0), 0);
 }
 
 Test(tidiness, a_stalled_owner_pauses_its_own_ranges) {
