@@ -231,7 +231,7 @@ static uint64_t next_time(const struct henge_transfers *transfers, bool is_soon)
                                   : transfers->release.calm_ns + transfers->release.keep_ns};
     is_soon |= transfers->roster.is_pending || !transfers->release.is_quiesced ||
                schedule_has(&transfers->schedule, CHORE_PUBLISH_SOON) ||
-               transfers->schedule.scanned_view == 0;
+               transfers->schedule.scanned_view == 0 || transfers->retirement.unnotified > 0;
     uint64_t next_ns = now_ns + (is_soon ? RECHECK_SOON_NS : RECHECK_NS);
     for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
         next_ns = times[i] > now_ns ? time_earlier(next_ns, times[i]) : next_ns;

@@ -7,6 +7,7 @@
  * holder. So the refill is proven when every owner, under the same ring, is complete and has no
  * debts. Markers cannot show that, because they may be old, so one store asks all of them. */
 #include "base/log.h"
+#include "base/min_max.h"
 #include "services/transfers/outgoing.h"
 
 #define ASK_NS (1 * NS_PER_S)
@@ -141,7 +142,6 @@ static bool is_owner(const struct henge_transfers *transfers, const struct store
 }
 
 static void retire(struct henge_transfers *transfers, struct store_peer *member) {
-    struct message message;
     if (member->disk.fate != FATE_EVICTED) {
         witness_fate(transfers, member, FATE_RETIRED);
     }
@@ -149,9 +149,19 @@ static void retire(struct henge_transfers *transfers, struct store_peer *member)
     log_write(transfers->env->log, HENGE_LOG_INFO,
               "%s: %s is no longer a holder, because its ranges have been refilled from a quorum",
               transfers->self->name, member->name);
-    /* Stores that miss this ask for it, or retire the disk themselves. */
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        const struct store_peer *peer = transfers->peers.all[i];
+    transfers->retirement.unnotified = transfers->peers.count;
+}
+
+/* Reports the retirement to as many owners as the queue allows. Stores that miss this ask for it,
+ * or retire the disk themselves. */
+static void notify_owners(struct henge_transfers *transfers) {
+    struct retirement *attempt = &transfers->retirement;
+    const struct store_peer *member = peer_table_find(&transfers->peers, attempt->member);
+    const bool is_out = member != NULL && member->is_out;
+    struct message message;
+    attempt->unnotified = is_out ? min_of(attempt->unnotified, transfers->peers.count) : 0;
+    while (attempt->unnotified > 0 && transfers->outgoing.count < OUTGOING_MAX) {
+        const struct store_peer *peer = transfers->peers.all[--attempt->unnotified];
         if (is_owner(transfers, peer) && peer_is_paired(peer)) {
             retirement_share(transfers, peer, member);
             message_start(&message, transfers, peer, STORE_OUT);
@@ -216,6 +226,10 @@ void retirement_step(struct henge_transfers *transfers) {
         attempt->ask_ns = transfers->now_ns + ASK_NS;
         notify_returned(transfers);
     }
+    if (attempt->unnotified > 0) {
+        notify_owners(transfers);
+        return;
+    }
     struct store_peer *member = choose_candidate(transfers);
     if (member == NULL || !is_worth_asking(transfers)) {
         attempt->round = 0;
@@ -235,5 +249,6 @@ void retirement_step(struct henge_transfers *transfers) {
     }
     if (ask_owners(transfers, is_due) == 0) {
         retire(transfers, member);
+        notify_owners(transfers);
     }
 }

@@ -142,6 +142,7 @@ struct retirement {
     uint64_t round;    /* 0: there is no attempt */
     uint64_t ready_ns; /* since when one could have begun */
     uint64_t ask_ns;
+    uint32_t unnotified; /* the peers below this index have yet to hear that `member` is retired */
 };
 
 /* ownership.c. The arrays are indexed by enum henge_ring_which. */
