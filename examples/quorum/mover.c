@@ -7,7 +7,9 @@
 #include <unistd.h>
 
 enum { RETRY_MS = 100 };
-enum { KEEP_MS = 5000 }; /* under the storage policy, a range rarely moves back */
+/* Under the storage policy, a range rarely moves back. A large cluster should keep the default,
+ * with which a restart causes less gossip. */
+enum { KEEP_MS = 5000 };
 
 struct henge_transfers *mover_create_transfers(const struct store *store) {
     const struct henge_transfers_options options = {.size_bytes = sizeof(options),

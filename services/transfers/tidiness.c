@@ -32,6 +32,8 @@
 #define TIDY_PAUSE_NS (1 * NS_PER_S)
 /* The keep_ms that a haste of 0 stands for. It is part of the protocol. */
 #define KEEP_NS (60 * NS_PER_S)
+/* The longest that core/roles/store_watch.c takes to report a store that has stopped polling. */
+#define STALL_NOTICED_NS (7 * NS_PER_S)
 
 /* What this store knows about the others. */
 struct survey {
@@ -132,8 +134,8 @@ static struct causes find_causes(struct henge_transfers *transfers, const struct
     const bool is_fetching = survey->excused_ns != TIME_NEVER;
     const bool is_paused = survey->has_objection;
     tidiness->next_ns = TIME_NEVER;
-    /* Version 0.7.0 takes a member that has stalled for tidy, so nothing is kept from it. */
-    if (survey->has_old_reader) {
+    /* Silence is safe only if every reader notices a stall in time. Version 0.7.0 never does. */
+    if (survey->has_old_reader || (KEEP_NS >> transfers->roster.haste) / 2 < STALL_NOTICED_NS) {
         return (struct causes){is_fetching, survey->has_debts, survey->has_outstanding};
     }
     struct causes causes;

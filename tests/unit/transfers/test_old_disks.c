@@ -284,8 +284,9 @@ Test(old_disks, a_forgotten_disk_that_has_never_been_an_owner_needs_no_operator)
 
 Test(old_disks, a_range_is_settled_only_while_its_owners_are_up) {
     set_removal_delay(LONG_DELAY);
+    stores_options.keep_ms = 15 * SECOND;
     form(MEMBERS);
-    run(20 * SECOND);
+    run(60 * SECOND);
     cr_expect_eq(settled_share(0), 1);
     stores_stop(LAST);
     run(40 * SECOND);

@@ -159,7 +159,7 @@ Test(tidiness, a_fetch_is_advertised_in_time_for_the_shortest_keep_ms) {
     stores_options.keep_ms = 30 * KEEP;
     restart(0, 1);
     run(KEEP);
-    stores_options.keep_ms = KEEP / 2;
+    stores_options.keep_ms = 3 * KEEP / 4;
     restart(2, 1);
     fetch_during_an_objection(30 * KEEP);
     for (uint64_t ms = 0; ms < 4 * KEEP; ms += SECOND) {
@@ -167,6 +167,19 @@ Test(tidiness, a_fetch_is_advertised_in_time_for_the_shortest_keep_ms) {
         cr_assert(settled_share(2) < 1, "h4 is still fetching from h0");
     }
     cr_expect(settled_share(2) > 0);
+}
+
+/* h4 could stall, and h2 would not learn of that before its keep_ms is over. */
+Test(tidiness, no_fetch_is_concealed_from_a_store_with_a_short_keep_ms) {
+    form_zones();
+    stores_options.keep_ms = 5 * SECOND;
+    restart(2, 1);
+    stores_options.keep_ms = KEEP;
+    run(4 * KEEP);
+    const uint32_t before = updates_of(4);
+    restart(3, 1);
+    run(4 * KEEP);
+    cr_expect_gt(updates_of(4), before, "h4 has fetched from h3");
 }
 
 /* Leaves h4 as the only store that objects. It then has keep_ms until it deletes. */
