@@ -165,6 +165,9 @@ static bool handle_own_state(struct membership *membership, const struct detecto
     case REPORT_PROBES:
         state->isolation.failed = report->number;
         return true;
+    case REPORT_ANSWER_LATE:
+        owners_answer_late(membership->owners);
+        return true;
     case REPORT_PAUSED:
         membership_paused(membership, report->time_ns, state->now_ns);
         return true;
@@ -211,6 +214,9 @@ bool membership_report(struct membership *membership, const struct detector_repo
         return true;
     case REPORT_PEER_FINGERPRINT:
         state->isolation.received_ns = now_ns;
+        if (is_member) {
+            owners_pinged(membership->owners, slot);
+        }
         return handle_fingerprint(membership, member, report);
     case REPORT_DECLARED_DEAD:
         handle_own_death(membership, member, report);

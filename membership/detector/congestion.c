@@ -36,6 +36,16 @@ static bool note_queue(struct detector *detector, uint32_t index) {
     return true;
 }
 
+/* One late answer is too little to slow anything down, but enough for a quorum check to allow for
+ * congestion (quorum_check.h). */
+static void report_late(struct detector *detector) {
+    const struct detector_report report = {.kind = REPORT_ANSWER_LATE};
+    uint64_t *next_ns = &detector->paths.zones[BUDGET_OF_LATE_PEERS].next_report_ns;
+    if (*next_ns <= detector->now_ns && notify(detector, &report)) {
+        *next_ns = detector->now_ns + detector->settings.period_ns;
+    }
+}
+
 static void note_peer(struct detector *detector, const struct peer *peer, bool is_late,
                       uint32_t round_trip_us) {
     struct paths *paths = &detector->paths;
@@ -48,11 +58,12 @@ static void note_peer(struct detector *detector, const struct peer *peer, bool i
         paths->zones[BUDGET_OF_LATE_PEERS].delay.standing_us = round_trip_us;
         repeat_budget_congested(&paths->budgets.of[BUDGET_OF_LATE_PEERS],
                                 detector->settings.period_ns, detector->now_ns);
+        report_late(detector);
     }
 }
 
 void congestion_probed(struct detector *detector, const struct peer *peer) {
-    zone_delay_probed(&detector->paths.zones[zone_of(detector, peer)].delay);
+    zone_delay_probed(&detector->paths.zones[zone_of(detector, peer)].delay, detector->now_ns);
 }
 
 /* A ping crosses an overloaded link only once, so it gets through far more often than an answer. */

@@ -76,7 +76,8 @@ enum report_kind {
      * has the low bits of its name hash. */
     REPORT_UNEXPECTED_PING,
     /* Answers from the zone of the peer in `slot` are late, and take `number` microseconds. */
-    REPORT_CONGESTED
+    REPORT_CONGESTED,
+    REPORT_ANSWER_LATE /* some answer was late; at most once per period */
 };
 
 enum path_flags {

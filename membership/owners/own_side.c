@@ -86,9 +86,20 @@ static void verify_recovery(struct own_side *side, const struct node_state *stat
     }
 }
 
+/* Hearing a member proves only one direction, which can keep a majority but not restore one. */
+static void allow_for_congestion(struct group_side *standing) {
+    if (standing->has_majority) {
+        quorum_check_excuse(&standing->quorum_check);
+    }
+}
+
 void own_side_update(struct own_side *side, const struct node_state *state) {
     const struct sample *sample = side->cluster.quorum_check.result;
     const struct sample *role_sample = side->role.quorum_check.result;
+    if (state->now_ns < side->excuses_until_ns) {
+        allow_for_congestion(&side->cluster);
+        allow_for_congestion(&side->role);
+    }
     verify_recovery(side, state);
     side->history.current = update_standing(&side->cluster, state, deciding_group(state), sample);
     (void)update_standing(&side->role, state, GROUP_ROLE,
@@ -129,6 +140,15 @@ void own_side_answered(struct own_side *side, struct node_state *state,
     quorum_check_answered(&side->role.quorum_check, state, answer);
 }
 
+void own_side_heard(struct own_side *side, uint64_t sender) {
+    quorum_check_heard(&side->cluster.quorum_check, sender);
+    quorum_check_heard(&side->role.quorum_check, sender);
+}
+
+void own_side_answer_late(struct own_side *side, const struct node_state *state) {
+    side->excuses_until_ns = state->now_ns + EXCUSE_PERIODS * state->settings.probe_period_ns;
+}
+
 void own_side_reached(struct own_side *side, struct node_state *state, uint32_t slot) {
     quorum_check_resume(&side->cluster.quorum_check, state, slot);
     quorum_check_resume(&side->role.quorum_check, state, slot);
@@ -147,7 +167,7 @@ uint64_t own_side_proven_ns(const struct own_side *side, const struct node_state
     const struct sample *sample = check->open != NULL ? check->open : check->result;
     const enum group group = owner_list_electorate(state->owners);
     return sample != NULL && !check->is_delayed &&
-                   is_majority(sample_count_of(sample, state, group).answered,
+                   is_majority(sample_answers_of(sample, state, group),
                                head_count_total(state->owners->groups[group]))
                ? sample->started_ns
                : TIME_NEVER;

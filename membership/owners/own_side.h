@@ -14,6 +14,11 @@
 #include "membership/owners/quorum_check.h"
 #include "membership/rules/verdict.h"
 
+/* After a late answer, quorum checks excuse members for this long. Few answers cross an overloaded
+ * link, so it spans several probes of each zone. Any longer, and a node that can no longer send
+ * would not have time to find that out within 15 periods. */
+enum { EXCUSE_PERIODS = 8 };
+
 /* This node's position in one group. */
 struct group_side {
     struct quorum_check quorum_check;
@@ -28,6 +33,7 @@ struct own_side {
     struct side_history history; /* in the whole cluster */
     uint64_t renewed_ns;         /* when the quorum checks were last started or discarded */
     uint64_t unverified_ns;      /* when it last lacked a majority; 0 once its return is verified */
+    uint64_t excuses_until_ns;   /* EXCUSE_PERIODS after the last late answer */
     bool wants_quorum_check;
     bool presumes_minority; /* until that check has ended */
     bool inherits_minority; /* until the list has formed, or a peer reports a majority */
@@ -47,6 +53,10 @@ void own_side_presume_minority(struct own_side *side);
 void own_side_inherit(struct own_side *side, const struct node_state *state, bool is_minority);
 void own_side_answered(struct own_side *side, struct node_state *state,
                        const struct identity_answer *answer);
+/* Call this for every message, with the name hash of its sender. */
+void own_side_heard(struct own_side *side, uint64_t sender);
+/* Call this when the answer to a ping has been late. */
+void own_side_answer_late(struct own_side *side, const struct node_state *state);
 /* Call this when a member that was unreachable has answered a ping. */
 void own_side_reached(struct own_side *side, struct node_state *state, uint32_t slot);
 

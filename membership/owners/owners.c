@@ -125,6 +125,15 @@ void owners_member_changed(struct owners *owners) {
 
 void owners_heard(struct owners *owners, uint64_t sender) {
     list_fetch_heard(&owners->repair.fetch, sender);
+    own_side_heard(&owners->side, sender);
+}
+
+void owners_pinged(struct owners *owners, uint32_t slot) {
+    own_side_heard(&owners->side, member_at(owners->state, slot)->record->name_hash);
+}
+
+void owners_answer_late(struct owners *owners) {
+    own_side_answer_late(&owners->side, owners->state);
 }
 
 void owners_receive(struct owners *owners, struct incoming_message *incoming) {

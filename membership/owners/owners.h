@@ -48,6 +48,10 @@ bool owners_want_watermark(const struct owners *owners);
 void owners_member_changed(struct owners *owners);
 /* Call this for every message. */
 void owners_heard(struct owners *owners, uint64_t sender);
+/* Call this when the detector has had a ping or an ACK from this member. */
+void owners_pinged(struct owners *owners, uint32_t slot);
+/* Call this when the answer to a ping has been late. */
+void owners_answer_late(struct owners *owners);
 /* Handles an OWNERS. */
 void owners_receive(struct owners *owners, struct incoming_message *incoming);
 void owners_answered(struct owners *owners, const struct identity_answer *answer);

@@ -78,6 +78,28 @@ void quorum_check_answered(struct quorum_check *check, struct node_state *state,
     }
 }
 
+static void note_heard(struct sample *sample, uint64_t sender) {
+    for (uint32_t i = 0; sample != NULL && i < sample->count; i++) {
+        sample->members[i].is_heard |= sample->members[i].name_hash == sender;
+    }
+}
+
+void quorum_check_heard(struct quorum_check *check, uint64_t sender) {
+    note_heard(check->open, sender);
+    note_heard(check->result, sender);
+}
+
+static void excuse_heard(struct sample *sample) {
+    for (uint32_t i = 0; sample != NULL && i < sample->count; i++) {
+        sample->members[i].is_excused = sample->members[i].is_heard;
+    }
+}
+
+void quorum_check_excuse(struct quorum_check *check) {
+    excuse_heard(check->open);
+    excuse_heard(check->result);
+}
+
 /* The status of the process that was sampled, which is DEAD if its member has restarted. */
 static uint8_t status_of(const struct node_state *state, const struct sampled *sampled) {
     const struct member *member = member_at(state, sampled->slot);
@@ -87,8 +109,12 @@ static uint8_t status_of(const struct node_state *state, const struct sampled *s
     return is_same ? member->status : HENGE_DEAD;
 }
 
+static bool is_silent(const struct sampled *sampled) {
+    return !sampled->has_answered && !sampled->is_excused;
+}
+
 static bool is_awaited(const struct node_state *state, const struct sampled *sampled) {
-    return !sampled->has_answered && status_of(state, sampled) < HENGE_DEAD;
+    return is_silent(sampled) && status_of(state, sampled) < HENGE_DEAD;
 }
 
 static uint32_t asked_count(const struct quorum_check *check) {
@@ -186,9 +212,8 @@ static void finish(struct quorum_check *check, const struct node_state *state) {
     sample->is_unanimous = true;
     for (uint32_t i = sample->count; i-- > 0;) {
         const bool is_alive = status_of(state, &sample->members[i]) == HENGE_ALIVE;
-        const bool has_answered = sample->members[i].has_answered;
-        sample->is_unanimous &= has_answered || !is_alive;
-        if (!is_alive || (!has_answered && check->tries < QUORUM_CHECK_TRIES)) {
+        sample->is_unanimous &= sample->members[i].has_answered || !is_alive;
+        if (!is_alive || (is_silent(&sample->members[i]) && check->tries < QUORUM_CHECK_TRIES)) {
             sample->members[i] = sample->members[--sample->count];
         }
     }
@@ -247,6 +272,21 @@ uint64_t quorum_check_deadline(const struct quorum_check *check, const struct no
     return quorum_check_wants_watermark(check, state) ? state->now_ns + RETRY_NS : check->due_ns;
 }
 
+static bool is_counted(const struct node_state *state, enum group group,
+                       const struct sampled *sampled) {
+    return status_of(state, sampled) == HENGE_ALIVE &&
+           owner_list_includes(state->owners, group, sampled->slot);
+}
+
+uint32_t sample_answers_of(const struct sample *sample, const struct node_state *state,
+                           enum group group) {
+    uint32_t answers = is_eligible(state, group, 0);
+    for (uint32_t i = 0; i < sample->count; i++) {
+        answers += sample->members[i].has_answered && is_counted(state, group, &sample->members[i]);
+    }
+    return answers;
+}
+
 struct sample_count sample_count_of(const struct sample *sample, const struct node_state *state,
                                     enum group group) {
     if (sample == NULL) {
@@ -255,10 +295,9 @@ struct sample_count sample_count_of(const struct sample *sample, const struct no
     struct sample_count count = {.answered = is_eligible(state, group, 0)};
     for (uint32_t i = 0; i < sample->count; i++) {
         const struct sampled *sampled = &sample->members[i];
-        if (status_of(state, sampled) == HENGE_ALIVE &&
-            owner_list_includes(state->owners, group, sampled->slot)) {
-            count.answered += sampled->has_answered;
-            count.silent += !sampled->has_answered;
+        if (is_counted(state, group, sampled)) {
+            count.answered += !is_silent(sampled);
+            count.silent += is_silent(sampled);
         }
     }
     return count;

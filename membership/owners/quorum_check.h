@@ -17,6 +17,12 @@
  *   Answers that are collected over a long time prove nothing, so if they add up to a majority, an
  *   ordinary check starts instead.
  *
+ * An overloaded link loses most questions or their answers, and all nodes behind it check at the
+ * same time. But it is also full of other messages, and their senders cannot be on the far side of
+ * a partition. So while answers are late, a member that has been heard since the check started is
+ * *excused*: it is not asked again, and counts as reached. In a complete partition, a check
+ * therefore never shows a better side than it would without any loss.
+ *
  * The question is an IDENTITY_QUERY. The result is local, and changes
  * no member's status. Gossip thread only. */
 #ifndef MEMBERSHIP_OWNERS_QUORUM_CHECK_H
@@ -42,6 +48,8 @@ struct sample {
         uint32_t slot;
         bool is_asked; /* in the current try */
         bool has_answered;
+        bool is_heard; /* any message has come from it since the check started */
+        bool is_excused;
     } members[QUORUM_CHECK_SAMPLE];
 };
 
@@ -66,6 +74,10 @@ void quorum_check_start(struct quorum_check *check, struct node_state *state, en
 void quorum_check_resume(struct quorum_check *check, struct node_state *state, uint32_t slot);
 void quorum_check_answered(struct quorum_check *check, struct node_state *state,
                            const struct identity_answer *answer);
+/* A message has arrived from the member with this name hash. */
+void quorum_check_heard(struct quorum_check *check, uint64_t sender);
+/* Excuses the members that have been heard, in the open check and in the result. */
+void quorum_check_excuse(struct quorum_check *check);
 /* Sends the queries that are due, and ends the quorum check once all have answered or timed out. */
 void quorum_check_step(struct quorum_check *check, struct node_state *state,
                        const struct wire_claim *claim, uint64_t watermark_ns);
@@ -75,8 +87,11 @@ uint64_t quorum_check_deadline(const struct quorum_check *check, const struct no
 void quorum_check_discard(struct quorum_check *check, const struct node_state *state);
 
 /* Counts those sampled processes that are still ALIVE members of the group. NULL counts as
- * empty. */
+ * empty, and an excused member as having answered. */
 struct sample_count sample_count_of(const struct sample *sample, const struct node_state *state,
                                     enum group group);
+/* The number of those that really have answered, including this node. */
+uint32_t sample_answers_of(const struct sample *sample, const struct node_state *state,
+                           enum group group);
 
 #endif

@@ -24,11 +24,12 @@ static void verify(const struct zone_delay *delay) {
     ASSERT(delay->first_tries < LOSSLESS_PROBES || delay->baseline == BASELINE_CONFIRMED);
 }
 
-void zone_delay_probed(struct zone_delay *delay) {
+void zone_delay_probed(struct zone_delay *delay, uint64_t now_ns) {
     if (delay->is_probed) { /* the last probe's first ping was lost */
         delay->first_tries = 0;
     }
     delay->is_probed = true;
+    delay->probed_ns = now_ns;
 }
 
 void zone_delay_doubted(struct zone_delay *delay, uint64_t now_ns) {
@@ -57,6 +58,13 @@ static void count_timely(struct zone_delay *delay, struct delay_clock clock) {
         delay->lead--;
     }
     delay->clear_until_ns = clock.now_ns + calm_ns(clock);
+}
+
+/* A queue and a stalled peer both keep the pings in order. So if a later ping is answered while the
+ * first one of the latest probe is not, that one was lost. */
+static bool reveals_loss(const struct zone_delay *delay, struct timed_answer answer,
+                         struct delay_clock clock) {
+    return delay->is_probed && delay->probed_ns + answer.round_trip_us * NS_PER_US < clock.now_ns;
 }
 
 static enum lateness count_late(struct zone_delay *delay, struct timed_answer answer,
@@ -119,8 +127,10 @@ enum lateness zone_delay_judge(struct zone_delay *delay, struct timed_answer ans
     const bool is_late =
         answer.round_trip_us > max_of(delay->usual_us, distance_us) + LATE_MARGIN_US &&
         !MUTANT(CONGESTION_UNNOTICED);
+    const uint32_t lead_needed =
+        has_proved_thin || reveals_loss(delay, answer, clock) ? 1 : LATE_LEAD;
     const enum lateness lateness =
-        is_late ? count_late(delay, answer, has_proved_thin ? 1 : LATE_LEAD, clock) : ANSWER_TIMELY;
+        is_late ? count_late(delay, answer, lead_needed, clock) : ANSWER_TIMELY;
     verify(delay);
     return lateness;
 }

@@ -8,6 +8,7 @@
  *                    lose no ping belongs to the path, and becomes usual.
  *     the lead       By how many the late answers outnumber the timely ones. Some peers may merely
  *                    be distant, whereas a queue delays them all, so one late answer proves little.
+ *                    It suffices if an earlier ping was lost, since a full queue does both.
  *     the calm       How long the zone has been answering promptly.
  *
  * Once the lead is large enough, the smaller of the last two delays is the zone's *standing delay*,
@@ -49,6 +50,7 @@ struct zone_delay {
     uint16_t late_peer; /* of the last late answer, like the next two */
     uint32_t late_us, late_at_us;
     uint64_t clear_until_ns; /* a while after the latest answer; 0 if that was late */
+    uint64_t probed_ns;      /* when the latest regular probe started */
     uint64_t doubted_ns;     /* when a peer last needed a check */
     uint64_t lossy_ns;       /* when a check last lost a ping; 0 once the zone has recovered */
 };
@@ -71,7 +73,7 @@ enum lateness {
 };
 
 /* A regular probe of one of the zone's peers starts. */
-void zone_delay_probed(struct zone_delay *delay);
+void zone_delay_probed(struct zone_delay *delay, uint64_t now_ns);
 /* A check of the path to one of its peers starts. */
 void zone_delay_doubted(struct zone_delay *delay, uint64_t now_ns);
 /* Such a check has ended with an answer after some losses, or without any answer. */

@@ -122,6 +122,7 @@ static void note_report(struct world_node *node, const struct detector_report *r
     case REPORT_LINK:
     case REPORT_PEER_STREAMED:
     case REPORT_UNEXPECTED_PING:
+    case REPORT_ANSWER_LATE:
         break;
     case REPORT_CONGESTED:
         node->congestions++;

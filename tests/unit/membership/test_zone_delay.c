@@ -22,7 +22,7 @@ static enum lateness check(uint32_t peer, uint32_t ms) {
 
 static enum lateness probe(uint32_t peer, uint32_t ms) {
     now.now_ns += now.period_ns;
-    zone_delay_probed(&delay);
+    zone_delay_probed(&delay, now.now_ns);
     return judge((struct timed_answer){.round_trip_us = ms * 1000,
                                        .peer = (uint16_t)peer,
                                        .is_first_try = true},
@@ -74,10 +74,20 @@ Test(zone_delay, one_late_answer_suffices_on_a_link_that_has_proved_thin) {
                  ANSWER_QUEUED);
 }
 
+Test(zone_delay, one_late_answer_suffices_if_it_has_overtaken_the_ping_of_a_probe) {
+    confirm_baseline();
+    zone_delay_probed(&delay, now.now_ns);
+    now.now_ns += (QUEUED_MS - 1) * NS_PER_MS;
+    cr_assert_eq(check(1, QUEUED_MS), ANSWER_LATE, "this ping was sent before the probe's");
+    now.now_ns += 2 * NS_PER_MS;
+    cr_assert_eq(check(2, NEAR_MS), ANSWER_TIMELY, "loss alone is no queue");
+    cr_assert_eq(check(3, QUEUED_MS), ANSWER_QUEUED);
+}
+
 Test(zone_delay, a_delay_becomes_usual_only_without_loss) {
     confirm_baseline();
     for (uint16_t i = 0; i < 200; i++) {
-        zone_delay_probed(&delay); /* its first ping is lost */
+        zone_delay_probed(&delay, now.now_ns); /* its first ping is lost */
         now.now_ns += now.period_ns;
         cr_assert_neq(check(i, QUEUED_MS), ANSWER_TIMELY);
     }

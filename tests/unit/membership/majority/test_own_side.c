@@ -446,6 +446,58 @@ Test(own_side, a_check_omits_the_tries_that_a_queue_would_delay_beyond_its_end) 
     cr_assert_eq(queries(), 2 * (SCREENING_SAMPLE + 20));
 }
 
+static void report_late_answer(void) {
+    const struct detector_report report = {.kind = REPORT_ANSWER_LATE};
+    (void)membership_report(node, &report, self->now_ns);
+}
+
+/* Probes keep failing, while members 1 to `last` send pings or gossip. */
+static void hear(uint32_t last, uint64_t duration_ms, bool is_late) {
+    for (uint64_t ms = 0; ms < duration_ms; ms += SECOND / 2) {
+        if (is_late) {
+            report_late_answer();
+        }
+        for (uint32_t i = 1; i <= last; i++) {
+            if (i % 2 == 0) {
+                owners_pinged(node->owners, slot_of(i));
+            } else {
+                owners_heard(node->owners, hash_of(i));
+            }
+        }
+        fail_probe();
+        run(SECOND / 2);
+    }
+}
+
+Test(own_side, an_overloaded_link_does_not_cost_the_majority) {
+    form(30);
+    for_each(1, 20, silence);
+    for (int i = 0; i < 30; i++) {
+        hear(14, SECOND, true);
+        cr_assert(membership_has_majority(node), "after %d s", i);
+        cr_assert_eq(own_side_proven_ns(&node->owners->side, self), TIME_NEVER);
+    }
+}
+
+Test(own_side, an_overloaded_link_does_not_hide_a_partition) {
+    form(30);
+    for_each(1, 27, silence);
+    hear(10, 6 * SECOND, true);
+    cr_assert_not(membership_has_majority(node));
+}
+
+Test(own_side, hearing_members_keeps_a_majority_only_while_answers_are_late_and_restores_none) {
+    form(30);
+    for_each(1, 29, silence);
+    report_late_answer();
+    hear(29, EXCUSE_PERIODS * SECOND, false);
+    cr_assert(membership_has_majority(node));
+    hear(29, (15 - EXCUSE_PERIODS) * SECOND, false);
+    cr_assert_not(membership_has_majority(node));
+    hear(29, 30 * SECOND, true);
+    cr_assert_not(membership_has_majority(node));
+}
+
 Test(own_side, an_unclear_side_is_rechecked_cheaply_until_it_gets_worse) {
     form(61);
     for_each(1, 37, silence);
