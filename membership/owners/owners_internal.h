@@ -68,8 +68,8 @@ struct owners {
     struct stray stray;
     struct saved_votes *saved;           /* NULL once this node is informed */
     uint64_t members_digest, changed_ns; /* of the owners; when that last changed */
-    bool has_saved_ring; /* its version also covers the members that are restored with it */
     enum phase phase;
+    bool has_saved_ring;  /* its version also covers the members that are restored with it */
     bool knows_side;      /* a peer that can tell has answered */
     uint64_t waiting_ns;  /* when one last did, or else when the fetching began */
     uint64_t met_ns;      /* when this node met its cluster or was last absent, or TIME_NEVER */

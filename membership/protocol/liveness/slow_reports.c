@@ -51,9 +51,9 @@ void slow_reports_note(struct slow_reports *reports, struct node_state *state, u
     /* One slow member is enough to make a small zone look congested. */
     if (slot == reports->late_slot ||
         !repeat_budget_is_congested(node_state_budget(state, slot), state->now_ns)) {
-        reports->due_slot = slot;
+        reports->due_slot = (uint16_t)slot;
     }
-    reports->late_slot = slot;
+    reports->late_slot = (uint16_t)slot;
 }
 
 /* If the outbox is full the report is dropped, since more will follow. */

@@ -28,8 +28,8 @@ struct slow_reports {
         uint64_t reporter; /* name hash */
     } * last;              /* circular buffer of SLOW_REPORTS; NULL before the first */
     uint64_t slow_until_ns;
-    uint32_t due_slot;  /* the member that the next step notifies, or 0 */
-    uint32_t late_slot; /* the member that replied late last */
+    uint16_t due_slot;  /* the member that the next step notifies, or 0 */
+    uint16_t late_slot; /* the member that replied late last */
     uint8_t next;       /* index of the oldest report */
     bool is_found_slow;
 };
