@@ -102,6 +102,10 @@ static void react_to_change(struct membership *membership, const struct merge_ca
     }
     release_check_follow(&membership->release_check, state, result->slot);
     returns_react(membership, result->slot, transition);
+    if (transition->from == HELD_IN_TABLE && transition->before.status == HENGE_ALIVE &&
+        (transition->after.status == HENGE_SUSPECT || transition->after.status == HENGE_DEAD)) {
+        owners_member_accused(membership->owners);
+    }
     predecessors_follow(&membership->predecessors, state, membership_known_side(membership),
                         cause->update->name_hash, transition);
     const bool is_from_peer = cause->origin == MERGE_GOSSIP || cause->origin == MERGE_SYNC;

@@ -14,7 +14,8 @@
 #include "membership/owners/versions.h"
 
 /* After so many periods in a minority, a node knows it. A change of the list is therefore confirmed
- * if the node still has a majority by then. */
+ * once the node has kept its majority for that long. To have one at the end is not enough, because
+ * the table of a minority can show one between two quorum checks. */
 enum { CONFIRMATION_PERIODS = 5 };
 /* A starting node that finds no peer with a list for this long belongs to a new cluster. */
 enum { FOUNDING_PERIODS = 5 };
@@ -118,6 +119,14 @@ static void confirm(struct owners *owners, uint64_t before_ns) {
     }
 }
 
+static void confirm_by_waiting(struct owners *owners) {
+    const uint64_t now_ns = owners->state->now_ns;
+    const uint64_t before_ns = now_ns - min_of(now_ns, confirmation_ns(owners->state));
+    if (owners->side.voters_reached_ns <= before_ns || MUTANT(REPLACED_IN_MINORITY)) {
+        confirm(owners, before_ns);
+    }
+}
+
 /* A few voters can lose their majority with a single crash, which the newcomers should make up for.
  * So they do not wait, but prove their majority with a quorum check. */
 static void confirm_by_quorum_check(struct owners *owners) {
@@ -142,7 +151,7 @@ static void review_list(struct owners *owners) {
     struct node_state *state = owners->state;
     if (own_side_among_voters(&owners->side, state) == SIDE_MAJORITY ||
         MUTANT(REPLACED_IN_MINORITY)) {
-        confirm(owners, state->now_ns - min_of(state->now_ns, confirmation_ns(state)));
+        confirm_by_waiting(owners);
     } else if (replacements_are_complete(state) && !MUTANT(NEVER_STARTS_OVER)) {
         replacements_start_over(&owners->replacements, &owners->list, state);
         confirm(owners, state->now_ns);

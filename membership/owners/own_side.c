@@ -86,6 +86,10 @@ static void verify_recovery(struct own_side *side, const struct node_state *stat
     }
 }
 
+static bool are_answers_late(const struct own_side *side, const struct node_state *state) {
+    return state->now_ns < side->excuses_until_ns;
+}
+
 /* Hearing a member proves only one direction, which can keep a majority but not restore one. */
 static void allow_for_congestion(struct group_side *standing) {
     if (standing->has_majority) {
@@ -93,10 +97,23 @@ static void allow_for_congestion(struct group_side *standing) {
     }
 }
 
+/* Excused members do not count here, because a change of the list cannot be taken back. */
+static bool reaches_voters(const struct own_side *side, const struct node_state *state) {
+    const struct sample *sample = side->cluster.quorum_check.result;
+    const enum group group = owner_list_electorate(state->owners);
+    struct sample_count count = sample_count_of(sample, state, group);
+    if (sample != NULL) {
+        const uint32_t answers = sample_answers_of(sample, state, group);
+        count = (struct sample_count){.answered = answers,
+                                      .silent = count.silent + count.answered - answers};
+    }
+    return side_of(count_of(state->owners, group), count) == SIDE_MAJORITY;
+}
+
 void own_side_update(struct own_side *side, const struct node_state *state) {
     const struct sample *sample = side->cluster.quorum_check.result;
     const struct sample *role_sample = side->role.quorum_check.result;
-    if (state->now_ns < side->excuses_until_ns) {
+    if (are_answers_late(side, state)) {
         allow_for_congestion(&side->cluster);
         allow_for_congestion(&side->role);
     }
@@ -104,6 +121,9 @@ void own_side_update(struct own_side *side, const struct node_state *state) {
     side->history.current = update_standing(&side->cluster, state, deciding_group(state), sample);
     (void)update_standing(&side->role, state, GROUP_ROLE,
                           role_sample != NULL ? role_sample : sample);
+    side->voters_reached_ns = reaches_voters(side, state)
+                                  ? time_earlier(side->voters_reached_ns, state->now_ns)
+                                  : TIME_NEVER;
     side->inherits_minority &= state->owners->is_forming;
     /* The table of a node that is shut out shows a majority, but that has gone on without it. */
     if (side->presumes_minority || side->inherits_minority || node_state_is_shut_out(state)) {
@@ -147,6 +167,13 @@ void own_side_heard(struct own_side *side, uint64_t sender) {
 
 void own_side_answer_late(struct own_side *side, const struct node_state *state) {
     side->excuses_until_ns = state->now_ns + EXCUSE_PERIODS * state->settings.probe_period_ns;
+}
+
+/* While answers are late, a probe can take several periods, so this node's own may fail too late.
+ * Those of its peers then stand in for them. */
+void own_side_accused(struct own_side *side, const struct node_state *state) {
+    side->wants_quorum_check |=
+        are_answers_late(side, state) && side->history.current == SIDE_MAJORITY;
 }
 
 void own_side_reached(struct own_side *side, struct node_state *state, uint32_t slot) {
@@ -194,15 +221,17 @@ static uint64_t renewal_deadline(const struct own_side *side, const struct node_
 
 /* True while a node without a majority has members that are ALIVE in its table but do not answer.
  * Even if the table shows no majority either, the return of a single member could change that. */
-static bool contradicts_table(const struct quorum_check *check, const struct node_state *state,
-                              enum group group) {
+static bool contradicts_table(const struct own_side *side, const struct quorum_check *check,
+                              const struct node_state *state, enum group group) {
     const struct sample_count count = sample_count_of(check->result, state, group);
     /* A node whose probes all succeed does reach its cluster, if only indirectly or over TCP. That
-     * may just be luck while there are suspects, or if few members are silent. */
+     * may just be luck while there are suspects, or if few members are silent. Late answers make
+     * probes rare, so then it must also have heard from a silent one. */
     const bool is_reached =
         state->isolation.failed == 0 &&
         state->owners->groups[owner_list_electorate(state->owners)].suspect == 0 &&
-        4 * count.silent >= count.answered;
+        4 * count.silent >= count.answered &&
+        (!are_answers_late(side, state) || sample_has_heard_silent(check->result));
     return side_in(state, group, check->result) != SIDE_MAJORITY && count.silent > 0 && !is_reached;
 }
 
@@ -223,8 +252,8 @@ static void renew_quorum_checks(struct own_side *side, struct node_state *state)
     const struct owner_list *list = state->owners;
     const enum group electorate = owner_list_electorate(list);
     const bool is_still_needed =
-        contradicts_table(&side->cluster.quorum_check, state, electorate) ||
-        contradicts_table(&side->role.quorum_check, state, GROUP_ROLE);
+        contradicts_table(side, &side->cluster.quorum_check, state, electorate) ||
+        contradicts_table(side, &side->role.quorum_check, state, GROUP_ROLE);
     const bool starts = (side->wants_quorum_check || is_still_needed) && !state->is_udp_blocked &&
                         !MUTANT(QUORUM_UNCHECKED);
     /* A few lucky answers must not overturn the result of a whole sample. */

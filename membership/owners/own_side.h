@@ -34,6 +34,7 @@ struct own_side {
     uint64_t renewed_ns;         /* when the quorum checks were last started or discarded */
     uint64_t unverified_ns;      /* when it last lacked a majority; 0 once its return is verified */
     uint64_t excuses_until_ns;   /* EXCUSE_PERIODS after the last late answer */
+    uint64_t voters_reached_ns;  /* since when it has had most of the voters, or TIME_NEVER */
     bool wants_quorum_check;
     bool presumes_minority; /* until that check has ended */
     bool inherits_minority; /* until the list has formed, or a peer reports a majority */
@@ -57,6 +58,8 @@ void own_side_answered(struct own_side *side, struct node_state *state,
 void own_side_heard(struct own_side *side, uint64_t sender);
 /* Call this when the answer to a ping has been late. */
 void own_side_answer_late(struct own_side *side, const struct node_state *state);
+/* Call this when a member that was ALIVE has been suspected or declared dead, by any node. */
+void own_side_accused(struct own_side *side, const struct node_state *state);
 /* Call this when a member that was unreachable has answered a ping. */
 void own_side_reached(struct own_side *side, struct node_state *state, uint32_t slot);
 

@@ -157,6 +157,10 @@ void owners_probe_failed(struct owners *owners) {
     owners->side.wants_quorum_check = true;
 }
 
+void owners_member_accused(struct owners *owners) {
+    own_side_accused(&owners->side, owners->state);
+}
+
 void owners_path_restored(struct owners *owners, uint32_t slot) {
     own_side_reached(&owners->side, owners->state, slot);
 }

@@ -149,8 +149,8 @@ static uint64_t try_ns(const struct node_state *state) {
 
 /* A further try is futile if the queue on its way would hold it up until the check has ended. */
 static bool is_futile(const struct quorum_check *check, struct node_state *state, uint32_t slot) {
-    return check->tries > 0 &&
-           node_state_queue_ns(state, slot) > (QUORUM_CHECK_TRIES - check->tries) * try_ns(state);
+    const uint64_t tries_left = (uint64_t)QUORUM_CHECK_TRIES - check->tries;
+    return check->tries > 0 && node_state_queue_ns(state, slot) > tries_left * try_ns(state);
 }
 
 /* Asks the awaited members that have not had the current try, and counts it once all have. Returns
@@ -301,4 +301,13 @@ struct sample_count sample_count_of(const struct sample *sample, const struct no
         }
     }
     return count;
+}
+
+bool sample_has_heard_silent(const struct sample *sample) {
+    for (uint32_t i = 0; sample != NULL && i < sample->count; i++) {
+        if (sample->members[i].is_heard && !sample->members[i].has_answered) {
+            return true;
+        }
+    }
+    return false;
 }

@@ -58,8 +58,8 @@ struct quorum_check {
     struct sample *open;   /* the quorum check in progress */
     struct sample *result; /* the last one, until the caller discards it */
     uint64_t due_ns;       /* of the next try; afterwards, when the quorum check ended */
-    uint32_t tries;
     enum group group;
+    uint8_t tries;
     bool is_screening, is_repeat, is_delayed;
 };
 
@@ -93,5 +93,7 @@ struct sample_count sample_count_of(const struct sample *sample, const struct no
 /* The number of those that really have answered, including this node. */
 uint32_t sample_answers_of(const struct sample *sample, const struct node_state *state,
                            enum group group);
+/* True if some other message has come from a member that has not answered. NULL counts as empty. */
+bool sample_has_heard_silent(const struct sample *sample);
 
 #endif

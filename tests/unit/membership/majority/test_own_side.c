@@ -498,6 +498,39 @@ Test(own_side, hearing_members_keeps_a_majority_only_while_answers_are_late_and_
     cr_assert_not(membership_has_majority(node));
 }
 
+Test(own_side, excused_members_confirm_no_newcomer) {
+    form(5);
+    for_each(2, 4, silence);
+    boot(5);
+    hear(4, 10 * SECOND, true);
+    cr_assert(membership_has_majority(node));
+    cr_assert_not(is_voter(5));
+}
+
+Test(own_side, a_suspicion_from_a_peer_starts_a_check_only_while_answers_are_late) {
+    form(9);
+    for_each(4, 8, silence);
+    suspect(4);
+    run(SECOND);
+    cr_assert_eq(queries(), 0);
+    report_late_answer();
+    suspect(5);
+    run(CHECK_MS + SILENT_PERIODS * SECOND);
+    cr_assert_not(membership_has_majority(node));
+}
+
+Test(own_side, a_lucky_probe_does_not_restore_the_majority_while_answers_are_late) {
+    form(9);
+    for_each(4, 8, silence);
+    hear(3, 6 * SECOND, true);
+    self->isolation.failed = 0;
+    for (int i = 0; i < 100; i++) {
+        cr_assert_not(membership_has_majority(node), "after %d ms", 100 * i);
+        report_late_answer();
+        run(100);
+    }
+}
+
 Test(own_side, an_unclear_side_is_rechecked_cheaply_until_it_gets_worse) {
     form(61);
     for_each(1, 37, silence);

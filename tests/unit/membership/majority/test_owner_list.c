@@ -95,6 +95,19 @@ Test(owner_list, each_newcomer_of_a_large_cluster_waits_five_periods) {
     cr_assert_eq(sent[MESSAGE_IDENTITY_QUERY].count, 0);
 }
 
+Test(owner_list, a_newcomer_waits_five_periods_after_the_majority_has_returned) {
+    form(100); /* too many for a quorum check to prove a majority */
+    boot(100);
+    for_each(1, 50, suspect);
+    run(10 * SECOND);
+    announce(1);
+    cr_assert(membership_has_majority(node));
+    run(4 * SECOND);
+    cr_assert_not(is_voter(100));
+    run(2 * SECOND);
+    cr_assert(is_voter(100));
+}
+
 Test(owner_list, a_router_that_gains_weight_waits_too) {
     form(30);
     set_weight(30, 0);
