@@ -104,7 +104,7 @@ static void react_to_change(struct membership *membership, const struct merge_ca
     returns_react(membership, result->slot, transition);
     if (transition->from == HELD_IN_TABLE && transition->before.status == HENGE_ALIVE &&
         (transition->after.status == HENGE_SUSPECT || transition->after.status == HENGE_DEAD)) {
-        owners_member_accused(membership->owners);
+        owners_member_suspected(membership->owners);
     }
     predecessors_follow(&membership->predecessors, state, membership_known_side(membership),
                         cause->update->name_hash, transition);

@@ -171,7 +171,7 @@ void own_side_answer_late(struct own_side *side, const struct node_state *state)
 
 /* While answers are late, a probe can take several periods, so this node's own may fail too late.
  * Those of its peers then stand in for them. */
-void own_side_accused(struct own_side *side, const struct node_state *state) {
+void own_side_member_suspected(struct own_side *side, const struct node_state *state) {
     side->wants_quorum_check |=
         are_answers_late(side, state) && side->history.current == SIDE_MAJORITY;
 }

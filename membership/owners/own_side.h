@@ -59,7 +59,7 @@ void own_side_heard(struct own_side *side, uint64_t sender);
 /* Call this when the answer to a ping has been late. */
 void own_side_answer_late(struct own_side *side, const struct node_state *state);
 /* Call this when a member that was ALIVE has been suspected or declared dead, by any node. */
-void own_side_accused(struct own_side *side, const struct node_state *state);
+void own_side_member_suspected(struct own_side *side, const struct node_state *state);
 /* Call this when a member that was unreachable has answered a ping. */
 void own_side_reached(struct own_side *side, struct node_state *state, uint32_t slot);
 

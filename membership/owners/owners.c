@@ -157,8 +157,8 @@ void owners_probe_failed(struct owners *owners) {
     owners->side.wants_quorum_check = true;
 }
 
-void owners_member_accused(struct owners *owners) {
-    own_side_accused(&owners->side, owners->state);
+void owners_member_suspected(struct owners *owners) {
+    own_side_member_suspected(&owners->side, owners->state);
 }
 
 void owners_path_restored(struct owners *owners, uint32_t slot) {

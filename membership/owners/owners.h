@@ -62,7 +62,7 @@ bool owners_accept_synced(const struct owners *owners, const struct update *upda
 /* A probe has failed in a way that may indicate a partition. */
 void owners_probe_failed(struct owners *owners);
 /* A member that was ALIVE has been suspected or declared dead, by any node. */
-void owners_member_accused(struct owners *owners);
+void owners_member_suspected(struct owners *owners);
 /* The member in `slot` was unreachable, and has answered a ping. */
 void owners_path_restored(struct owners *owners, uint32_t slot);
 /* node_state_is_shut_out may have changed. */
