@@ -182,11 +182,16 @@ static uint64_t refutation_time(const struct node_state *state, uint32_t size) {
     return 2 * dissemination_bound_of_size(state, size);
 }
 
+/* The size is 0 on a node that has been evicted, and has no live peer. */
+static double magnitude_of(uint32_t size) {
+    return logarithm_decimal((double)max_of(size, 1U));
+}
+
 static uint64_t min_of_size(const struct node_state *state, uint32_t size) {
     uint64_t period = state->settings.probe_period_ns;
     uint32_t alpha = state->settings.profile->suspicion_alpha;
     if (alpha > 0) { /* memberlist's timeout grows with the cluster size */
-        double scale = logarithm_decimal((double)size);
+        double scale = magnitude_of(size);
         return (uint64_t)((double)(alpha * period) * (scale < 1 ? 1 : scale));
     }
     uint64_t refuted_ns = refutation_time(state, size) + period;
@@ -200,7 +205,7 @@ static uint64_t min_of_size(const struct node_state *state, uint32_t size) {
  * members up, this equals the normal minimum. */
 static uint64_t exited_min_of_size(const struct node_state *state, uint32_t size, uint64_t min_ns) {
     uint64_t period = state->settings.probe_period_ns;
-    uint64_t scaled_ns = (uint64_t)(logarithm_decimal((double)size) * (double)period);
+    uint64_t scaled_ns = (uint64_t)(magnitude_of(size) * (double)period);
     uint64_t refuted_ns = refutation_time(state, size) + period / 4;
     uint64_t exited_ns = scaled_ns > refuted_ns ? scaled_ns : refuted_ns;
     return exited_ns < min_ns ? exited_ns : min_ns;
