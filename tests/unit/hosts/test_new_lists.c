@@ -136,3 +136,24 @@ static void start_five_without_list(void) {
 Test(new_lists, servers_that_wait_for_the_list_of_a_minority_found_no_cluster) {
     repeat(start_five_without_list, 4);
 }
+
+/* As if it had regained its majority some periods before it met the majority's list. */
+static void confirm_newcomers(int host) {
+    struct owners *owners = hosts[host].node->gossip->membership->owners;
+    owner_list_confirm(&owners->list, owners->state, owners->state->now_ns);
+}
+
+Test(new_lists, a_voter_that_the_majority_never_knew_stays_listed) {
+    form(HOSTS(0, 4));
+    partition(HOSTS(3, 5));
+    settle();
+    start(HOST(5), 4);
+    settle();
+    crash(HOST(5));
+    run(5 * MINUTE);
+    confirm_newcomers(3);
+    confirm_newcomers(4);
+    partition(0);
+    run(3 * MINUTE);
+    expect_missing(running(), HOST(5));
+}
