@@ -382,7 +382,10 @@ void send_deinit(struct detector *detector);
 /* notify.c */
 /* Passes a report to the observer, and returns false if its queue is full. The functions below
  * retry in that case. */
-bool notify(const struct detector *detector, const struct detector_report *report);
+static inline bool notify(const struct detector *detector, const struct detector_report *report) {
+    return detector->observer.on_report(detector->observer.context, report);
+}
+
 void notify_failed(struct detector *detector, const struct peer *peer, bool is_port_closed);
 void notify_alive(struct detector *detector, const struct peer *peer, uint64_t generation,
                   uint32_t version);

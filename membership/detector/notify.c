@@ -64,10 +64,6 @@ uint32_t pending_compact(struct pending_reports *pending_reports) {
     return kept;
 }
 
-bool notify(const struct detector *detector, const struct detector_report *report) {
-    return detector->observer.on_report(detector->observer.context, report);
-}
-
 /* If the observer did not accept the report, schedules a retry and returns true. */
 static bool must_retry(struct detector *detector, bool is_accepted) {
     if (!is_accepted) {
