@@ -39,6 +39,8 @@ class OkToStopTest(DaemonTest):
     def test_gossip_mode(self):
         for name in ("n1", "n2", "n3"):
             self.start(name, "--ring-policy", "storage", "--data-dir", self.work)
+        # The check asks only the members that n1 lists when it begins.
+        self.henge("n1", "wait", "--alive", "3")
         self.assertRegex(self.safe("n3"), r"^SAFE .*its majority\nstopping +n3\n$")
         self.assertEqual(self.check("n2", "n3").returncode, 3)
         self.assertEqual(self.check("n4").returncode, 1)

@@ -9,11 +9,16 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from harness.kv import KvCluster  # noqa: E402
+from harness.waiting import until  # noqa: E402
 
 
 def refuses(member, complaint):
     done = member.run_to_exit()
     assert done.returncode == 1 and complaint in done.stderr, done
+
+
+def count_copies(cluster):
+    return sum(member.ask("dbsize") for member in cluster.members)
 
 
 cluster_settings = {"TOPOLOGY_STORE": None, "TOPOLOGY_INIT_MEMBERS": 0}
@@ -39,6 +44,8 @@ with tempfile.TemporaryDirectory(prefix="henge-kv.") as directory:
         cluster.restart(cluster.members)
         cluster.members[0].ask.check(values)
         cluster.settle()
-        assert sum(member.ask("dbsize") for member in cluster.members) == 3 * len(values)
+        # No copy may be missing. One from an earlier ring is deleted only after a minute.
+        assert count_copies(cluster) >= 3 * len(values), count_copies(cluster)
+        until(lambda: count_copies(cluster) - 3 * len(values), patience_s=180)
         cluster.members[0].kill()
         cluster.members[1].ask.check(values)
