@@ -46,6 +46,6 @@ with tempfile.TemporaryDirectory(prefix="henge-kv.") as directory:
         cluster.settle()
         # No copy may be missing. One from an earlier ring is deleted only after a minute.
         assert count_copies(cluster) >= 3 * len(values), count_copies(cluster)
-        until(lambda: count_copies(cluster) - 3 * len(values), patience_s=180)
+        until(lambda: count_copies(cluster) - 3 * len(values))
         cluster.members[0].kill()
         cluster.members[1].ask.check(values)
