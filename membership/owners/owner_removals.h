@@ -33,7 +33,7 @@ uint64_t owner_removals_deadline(const struct owner_removals *removals,
                                  const struct node_state *state);
 
 /* True if an owner died before this node had its majority, and may not have had the time to refute
- * that. The members return one by one after a partition, which can outlast a short delay. */
+ * that. The members return one by one after a partition, which can exceed a short delay. */
 bool owner_removals_may_be_stale(const struct node_state *state, uint64_t majority_ns);
 
 /* How long a node must have had a majority before it could have removed any owner. */

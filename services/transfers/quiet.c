@@ -2,7 +2,7 @@
  *
  * Nearly always, nearly every peer is *quiet*: it is an owner in good standing, and nothing is
  * going on between it and this store. Loops that look for anything else visit only the *busy* peers
- * (peer_table.h). Invariant: a peer that is not busy is quiet. So whoever may end that must call
+ * (peer_table.h). Invariant: a peer that is not busy is quiet. So code that may end that must call
  * peer_table_touch, and a loop over the busy peers must have no use for a quiet one. */
 #include "services/transfers/transfers_internal.h"
 
