@@ -41,6 +41,8 @@ foreach(who all some)
     henge_sim_test(data_oracle_quorum_${who} TIER ci SANITIZED long
         PROGRAM data_oracle ARGUMENTS --quorum ${who} --seeds ${seeds})
 endforeach()
+henge_sim_test(data_oracle_quorum_long_keep TIER ci SANITIZED long
+    PROGRAM data_oracle ARGUMENTS --quorum all --long-keep --seeds ${seeds})
 
 henge_seeds(seeds 60)
 henge_sim_test(data_oracle_managed TIER ci PROGRAM data_oracle ARGUMENTS --managed --seeds ${seeds})

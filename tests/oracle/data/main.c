@@ -36,6 +36,7 @@ static const char usage[] =
     "  --quorum WHO   like --policy storage, with quorum reads, deletes and lost disks; all, some or\n"
     "                 none of the members declare their quorum to the transfers\n"
     "  --careless     with --quorum: only write to quorums, and break the manual's other rules\n"
+    "  --long-keep    with --quorum: a keep_ms of 15 s, so stores omit marker updates as by default\n"
     "  --partitions   in a managed topology: start with partitions, or convert under faults\n"
     "                 (the default for even seeds, without --directed, --only or --older)\n"
     "  --leases       like --replica, with read leases and drifting clocks; may follow --directed\n"
@@ -107,13 +108,18 @@ static const struct option known[] = {
     {"leases", no_argument, NULL, 'l'},       {"damage", no_argument, NULL, 'g'},
     {"older", required_argument, NULL, 'u'},  {"postpone", no_argument, NULL, 'w'},
     {"policy", required_argument, NULL, 'y'}, {"quorum", required_argument, NULL, 'q'},
-    {"careless", no_argument, NULL, 'c'},     {NULL, 0, NULL, 0}};
+    {"careless", no_argument, NULL, 'c'},     {"long-keep", no_argument, NULL, 'K'},
+    {NULL, 0, NULL, 0}};
 
 /* The options of gossip mode. */
 static bool parse_gossip_option(int option, struct text *mode) {
     if (option == 'c') {
         text_append(mode, " --careless");
         return world.parameters.is_careless = true;
+    }
+    if (option == 'K') {
+        text_append(mode, " --long-keep");
+        return world.parameters.keeps_long = true;
     }
     text_append(mode, " --%s %s", option == 'y' ? "policy" : "quorum", optarg);
     return (option == 'y' ? scenario_set_policy : scenario_set_declarers)(optarg);
@@ -148,7 +154,7 @@ static bool parse_options(int argc, char **argv, struct options *options) {
             options->run = replica_scenario_run;
             text_append(&options->mode, " --older %s", optarg);
             is_valid = older_load(optarg);
-        } else if (option == 'y' || option == 'q' || option == 'c') {
+        } else if (option == 'y' || option == 'q' || option == 'c' || option == 'K') {
             is_valid = parse_gossip_option(option, &options->mode);
         } else if (option == 'o') {
             text_append(&options->mode, " --only %s", optarg);
@@ -176,8 +182,9 @@ static bool parse_options(int argc, char **argv, struct options *options) {
         options->run != scenario_run && !only_is_set() && !older_is_loaded() && !is_directed;
     is_valid &=
         !world.parameters.has_storage_policy || (options->run == scenario_run && !is_directed);
-    is_valid &= world.parameters.declarers != NO_QUORUM_STORE ? world.parameters.has_storage_policy
-                                                              : !world.parameters.is_careless;
+    is_valid &= world.parameters.declarers != NO_QUORUM_STORE
+                    ? world.parameters.has_storage_policy
+                    : !world.parameters.is_careless && !world.parameters.keeps_long;
     return is_valid && optind == argc && (!model.wants_partitions || options->run != scenario_run);
 }
 

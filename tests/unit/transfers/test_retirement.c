@@ -1,6 +1,8 @@
 /* has_quorum_writes (docs/quorums.md): when a removed member stops being a holder. Whole nodes in
  * simulated time. */
+#include "services/transfers/outgoing.h"
 #include "tests/unit/transfers/quorum_stores.h"
+#include <stdio.h>
 
 TestSuite(retirement, .timeout = STORES_LIMIT_S, .init = init, .fini = stores_end);
 
@@ -202,4 +204,46 @@ Test(retirement, an_eviction_reaches_a_store_that_is_created_later) {
 Test(retirement, also_without_the_option) {
     stores_options.has_quorum_writes = false;
     evict_before_the_store_exists();
+}
+
+/* Adds an owner to this store's table alone, because a test cannot run hundreds of nodes. */
+static void add_owner(struct henge_transfers *transfers, uint32_t number) {
+    char name[HENGE_NAME_BYTES];
+    snprintf(name, sizeof(name), "added-%u", number);
+    struct store_peer *peer = peer_table_get(&transfers->peers, name);
+    cr_assert_not_null(peer);
+    peer->is_up = peer->is_in_ring[HENGE_RING_CURRENT] = true;
+    peer->marker.instance = 1;
+}
+
+Test(retirement, every_owner_is_notified_even_if_the_queue_cannot_hold_all_notices) {
+    enum { ADDED = 3 * OUTGOING_MAX };
+    uint32_t notices[ADDED] = {0};
+    form(MEMBERS);
+    stores_stop(LAST);
+    run(REMOVAL);
+    struct henge_transfers *transfers = stores[0][0].transfers;
+    const struct store_peer *retired = peer_table_get(&transfers->peers, "h4");
+    const uint32_t known = transfers->peers.count;
+    cr_assert_eq(retired->disk.fate, FATE_RETIRED);
+    for (uint32_t i = 0; i < ADDED; i++) {
+        add_owner(transfers, i);
+    }
+    transfers->retirement.member = retired->id;
+    transfers->retirement.unnotified = transfers->peers.count;
+    for (int poll = 0; poll < 10 && transfers->retirement.unnotified > 0; poll++) {
+        retirement_step(transfers);
+        for (const struct store_note *note = transfers->outgoing.first; note != NULL;
+             note = note->next) {
+            const uint32_t index = peer_table_find(&transfers->peers, note->member)->index;
+            if (index >= known) {
+                notices[index - known]++;
+            }
+        }
+        store_notes_clear(&transfers->outgoing, transfers->env->memory);
+    }
+    for (uint32_t i = ADDED; i-- > 0;) {
+        cr_assert_eq(notices[i], 2, "owner %u needs both a FATE and an OUT", i);
+        peer_table_remove(&transfers->peers, known + i);
+    }
 }
