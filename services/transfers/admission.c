@@ -161,12 +161,13 @@ static bool may_have_been_unknown(const struct henge_transfers *transfers) {
 static void decide_admission(struct henge_transfers *transfers, const struct ballot *ballot) {
     struct own_disk *disk = &transfers->disk;
     const enum finding ruling = transfers->admission.ruling;
-    /* A member that has kept its place cannot have been retired, and too few owners cannot have
-     * deleted any keys. */
+    /* Too few owners cannot delete keys, but the disk's own store may have had more of them. */
+    const bool may_have_deleted = transfers->roster.foreign_origin == ORIGIN_NONE ||
+                                  can_write(transfers, ballot->possible.voters);
+    /* A member that has kept its place cannot have been retired. */
     const bool is_forgotten = ruling == FINDING_UNKNOWN && !disk->is_new &&
                               !ballot_is_voter(transfers, transfers->self) &&
-                              !ballot->has_uncovered &&
-                              can_write(transfers, ballot->possible.voters);
+                              !ballot->has_uncovered && may_have_deleted;
     /* A disk that has never been an owner has only copies, so no operator has to decide, unless
      * they are another store's. */
     if ((ruling == FINDING_RETIRED && !MUTANT(RETIRED_DISK_READMITTED)) ||

@@ -244,6 +244,25 @@ Test(old_disks, a_forgotten_disk_is_refused) {
     expect_refused(3, "no owner remembers");
 }
 
+/* That owner can no longer write, but it has dropped tombstones while the others were there. */
+Test(old_disks, so_is_one_that_returns_after_all_owners_but_a_newer_one_have_left) {
+    form(4);
+    stores_stop(3);
+    run(REMOVAL);
+    cut_power(3); /* which takes h3 out of the views */
+    run(20 * SECOND);
+    start_empty(4, 0);
+    stores_settle();
+    for (int i = 0; i < 3; i++) {
+        cr_assert_eq(henge_node_leave(hosts[i].node, 5 * SECOND), HENGE_OK);
+        stores_stop(i);
+    }
+    start_with_disk(3, 4);
+    run(20 * SECOND);
+    cr_expect_eq(state_of(3), HENGE_TRANSFERS_REFUSED);
+    cr_expect_eq(stores[4][0].sources_seen >> 3 & 1, 0);
+}
+
 Test(old_disks, an_owner_that_has_lost_its_disk_does_not_declare_the_others_forgotten) {
     set_removal_delay(LONG_DELAY);
     form(2);
