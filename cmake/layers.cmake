@@ -22,7 +22,7 @@ set(HENGE_LINKS_runtime base ring record membership io config node)
 set(HENGE_LINKS_messenger base membership io runtime)
 set(HENGE_LINKS_sessions base node runtime)
 set(HENGE_LINKS_connections base membership node runtime)
-set(HENGE_LINKS_transfers base node runtime)
+set(HENGE_LINKS_transfers base ring node runtime)
 set(HENGE_LINKS_topology base ring record io node runtime transfers coordinator)
 set(HENGE_LINKS_replica base ring record io node runtime messenger topology simulation)
 

@@ -165,6 +165,13 @@ void directory_init(struct henge_transfers *transfers) {
     transfers->directory.lock.fd = -1;
 }
 
+void directory_refuse(struct henge_transfers *transfers, struct henge_condition_state *refusal) {
+    /* The application may exit before the condition is logged. */
+    log_write(transfers->env->log, HENGE_LOG_ERROR, "%s cannot store data: %s; %s",
+              transfers->env->config->name, refusal->cause, refusal->remedy);
+    (void)store_call(transfers, &(struct store_call){.operation = STORE_REFUSE, .texts = refusal});
+}
+
 enum henge_status directory_claim(struct henge_transfers *transfers,
                                   const struct henge_transfers_options *options) {
     const struct henge_config *config = transfers->env->config;
@@ -176,11 +183,7 @@ enum henge_status directory_claim(struct henge_transfers *transfers,
             status == HENGE_OK ? check_owner(transfers, options->is_restored, &refusal) : status;
     }
     if (status != HENGE_OK) {
-        /* The application may exit before the condition is logged. */
-        log_write(transfers->env->log, HENGE_LOG_ERROR, "%s cannot store data: %s; %s",
-                  config->name, refusal.cause, refusal.remedy);
-        (void)store_call(transfers,
-                         &(struct store_call){.operation = STORE_REFUSE, .texts = &refusal});
+        directory_refuse(transfers, &refusal);
     }
     return status;
 }

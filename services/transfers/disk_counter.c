@@ -6,8 +6,7 @@
  * only after this process has synced it. So whatever happens to the process or the machine, a
  * witness can have a higher value than the disk only if the disk has lost a synced write.
  *
- * The counter has its own file, because the state file is too large to rewrite that often. Integers
- * are little-endian:
+ * The counter has its own file. Integers are little-endian:
  *
  *     4    "HCNT"
  *     u64  the counter

@@ -8,6 +8,7 @@
 #include "services/transfers/holdings.h"
 #include "services/transfers/peer_table.h"
 #include "services/transfers/release.h"
+#include "services/transfers/state_log.h"
 #include "henge/reader.h"
 #include "henge/transfers.h"
 
@@ -195,6 +196,8 @@ struct saving {
     bool has_failed;
     int tally;             /* ring_tally.h; -1: none */
     uint32_t rings_number; /* of the last pair that the file covers */
+    struct state_log log;
+    uint64_t logged_rings; /* identifies the pair that is in the log */
 };
 
 /* report.c */

@@ -3,17 +3,21 @@
  *
  * A restart is then handled as a ring change from the saved ones. The file can be out of date, so
  * it is never evidence for a DELETE: every restored range that is not owned is handed off again.
- * state_format.h describes the file, NAME.store-ID.
+ * The file, NAME.store-ID, is a log while the store runs (state_log.h), and a single image once it
+ * has stopped (state_format.h).
  *
  * NAME.store-ID.rings holds two u32: how many rings the node has published for the store, and how
  * many of them the state file covers. */
 #include "services/transfers/state_file.h"
+#include "base/hash.h"
 #include "base/log.h"
+#include "core/health/condition_text.h"
 #include "core/storage/ring_tally.h"
 #include "services/transfers/state_format.h"
+#include "services/transfers/state_rows.h"
 #include "services/transfers/store_files.h"
-#include <errno.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 enum { TALLY_PATH_BYTES = DATA_PATH_BYTES + sizeof(".rings") };
@@ -22,6 +26,42 @@ static const char *tally_path_of(const struct data_file *file, char path_out[TAL
     char path[DATA_PATH_BYTES];
     (void)snprintf(path_out, TALLY_PATH_BYTES, "%s.rings", data_file_path(file, path));
     return path_out;
+}
+
+/* --- Reading --- */
+
+enum henge_status state_file_image(struct memory *memory, struct file_content *content) {
+    struct state_tables tables;
+    struct file_content image = {.capacity = state_rows_image_bytes_max(content->size)};
+    enum henge_status status = state_log_replay(memory, content->bytes, content->size, &tables);
+    if (status == HENGE_OK) {
+        image.bytes = memory_alloc(memory, image.capacity, HENGE_MEMORY_CORE);
+        status = image.bytes == NULL ? HENGE_NO_MEMORY : HENGE_OK;
+    }
+    if (status == HENGE_OK) {
+        struct bytes_writer writer = bytes_writer_of(image.bytes, image.capacity);
+        status = state_rows_join(memory, &tables, &writer);
+        image.size = bytes_written(&writer);
+        store_file_release(memory, content);
+        *content = image;
+    }
+    state_tables_release(memory, &tables);
+    return status == HENGE_NOT_FOUND ? HENGE_OK : status; /* it is not a log */
+}
+
+/* Reads the image, and starts the reader after its magic. Release it even after a failure. */
+static enum henge_status content_read(struct memory *memory, const struct data_file *file,
+                                      struct file_content *content,
+                                      struct bytes_reader *reader_out) {
+    enum henge_status status = store_file_read(memory, file, content);
+    if (status == HENGE_OK) {
+        status = state_file_image(memory, content);
+    }
+    if (status != HENGE_OK) {
+        return status;
+    }
+    return store_file_verify(content, reader_out) && state_format_open(reader_out) ? HENGE_OK
+                                                                                   : HENGE_CORRUPT;
 }
 
 /* --- Saving --- */
@@ -47,6 +87,23 @@ static void distrust(struct henge_transfers *transfers, const struct data_file *
     transfers->saving.rings_number = 0;
 }
 
+/* Returns 0 or an errno value. */
+static int write_rows(struct henge_transfers *transfers, const struct data_file *file,
+                      const struct ranges *complete) {
+    struct saving *saving = &transfers->saving;
+    const struct rings *rings = &transfers->rings;
+    const uint64_t pair =
+        hash64_pair(hash64_pair(rings->number, henge_ring_fingerprint(rings->of[0])),
+                    henge_ring_fingerprint(rings->of[1]));
+    struct state_batch batch = state_batch_of(&saving->log, &transfers->memory);
+    if (!state_log_can_append(&saving->log) || pair != saving->logged_rings) {
+        state_rows_put_rings(rings, &batch);
+        saving->logged_rings = pair;
+    }
+    state_rows_put_store(transfers, complete, &batch);
+    return state_batch_commit(&batch, file);
+}
+
 static void save(struct henge_transfers *transfers) {
     char suffix[STORE_SUFFIX_BYTES];
     char path[DATA_PATH_BYTES];
@@ -59,14 +116,12 @@ static void save(struct henge_transfers *transfers) {
     if (!find_complete(transfers, &complete)) {
         ranges_clear(&complete, &transfers->memory);
     }
-    const size_t size = state_format_bytes_max(transfers, &complete);
-    void *bytes = memory_alloc(&transfers->memory, size, HENGE_MEMORY_CORE);
-    struct bytes_writer writer = bytes_writer_of(bytes, bytes == NULL ? 0 : size);
-    const bool is_encoded = bytes != NULL && state_format_encode(transfers, &complete, &writer);
-    const bool is_saved =
-        is_encoded && data_file_write(&file, bytes, bytes_written(&writer)) == HENGE_OK;
-    const int reason = is_encoded ? errno : ENOMEM;
-    memory_release(&transfers->memory, bytes, size, HENGE_MEMORY_CORE);
+    const bool is_append = state_log_can_append(&transfers->saving.log);
+    int reason = write_rows(transfers, &file, &complete);
+    if (reason != 0 && is_append) {
+        reason = write_rows(transfers, &file, &complete); /* replaces the file */
+    }
+    const bool is_saved = reason == 0;
     ranges_clear(&complete, &transfers->memory);
     if (!is_saved) {
         distrust(transfers, &file);
@@ -104,29 +159,33 @@ void state_file_init(struct henge_transfers *transfers) {
     transfers->saving.tally = -1;
 }
 
+/* Replaces the log with its image. Both have the same state, so a failure is harmless. */
+static void compact(struct henge_transfers *transfers) {
+    char suffix[STORE_SUFFIX_BYTES];
+    const struct data_file file = store_file_of(transfers, "", suffix);
+    struct file_content image;
+    struct bytes_reader reader;
+    if (content_read(&transfers->memory, &file, &image, &reader) == HENGE_OK) {
+        (void)data_file_write(&file, (const char *)image.bytes, image.size);
+    }
+    store_file_release(&transfers->memory, &image);
+}
+
 void state_file_detach(struct henge_transfers *transfers) {
+    if (state_log_can_append(&transfers->saving.log)) {
+        compact(transfers);
+    }
     unsaved_files_note(&transfers->env->counters->unsaved, &transfers->saving.has_failed, 0);
 }
 
 void state_file_deinit(struct henge_transfers *transfers) {
+    state_log_reset(&transfers->saving.log, &transfers->memory);
     if (transfers->saving.tally >= 0) {
         close(transfers->saving.tally);
     }
 }
 
 /* --- Loading --- */
-
-/* The reader begins after the magic. Release the content even after a failure. */
-static enum henge_status content_read(struct memory *memory, const struct data_file *file,
-                                      struct file_content *content,
-                                      struct bytes_reader *reader_out) {
-    const enum henge_status status = store_file_read(memory, file, content);
-    if (status != HENGE_OK) {
-        return status;
-    }
-    return store_file_verify(content, reader_out) && state_format_open(reader_out) ? HENGE_OK
-                                                                                   : HENGE_CORRUPT;
-}
 
 static enum henge_status load(struct henge_transfers *transfers, const struct data_file *file,
                               bool has_quorum_writes, struct previous_run *run_out) {
@@ -187,6 +246,14 @@ static bool resume_content(struct henge_transfers *transfers, bool is_empty, boo
     return holdings_resume(&transfers->holdings, is_empty, content);
 }
 
+static void refuse_later_format(struct henge_transfers *transfers, const char *path) {
+    struct henge_condition_state refusal = {0};
+    CONDITION_CAUSE(&refusal, "%.140s was written by a later release. Nothing has been changed",
+                    path);
+    CONDITION_REMEDY(&refusal, "run that release again, or start with an empty disk");
+    directory_refuse(transfers, &refusal);
+}
+
 enum henge_status state_file_load(struct henge_transfers *transfers,
                                   const struct henge_transfers_options *options,
                                   uint64_t generation) {
@@ -197,14 +264,17 @@ enum henge_status state_file_load(struct henge_transfers *transfers,
     const enum henge_status status = file.directory[0] == '\0' || MUTANT(RESTART_FORGETS)
                                          ? HENGE_NOT_FOUND
                                          : load(transfers, &file, options->has_quorum_writes, &run);
-    if (status == HENGE_NO_MEMORY) {
+    if (status == HENGE_UNSUPPORTED) {
+        refuse_later_format(transfers, data_file_path(&file, path));
+    }
+    if (status == HENGE_NO_MEMORY || status == HENGE_UNSUPPORTED) {
         return status;
     }
     if (status != HENGE_OK && status != HENGE_NOT_FOUND) {
         (void)data_file_set_aside(&file);
         log_write(transfers->env->log, HENGE_LOG_WARN,
-                  "%s: %s is damaged, unreadable or from a later release, and has been renamed to "
-                  "*.unused. Every range will be handed off again before it is deleted",
+                  "%s: %s is damaged or unreadable, and has been renamed to *.unused. Every "
+                  "range will be handed off again before it is deleted",
                   file.name, data_file_path(&file, path));
     }
     if (file.directory[0] != '\0') {

@@ -1,7 +1,10 @@
-/* services/transfers/state_format.h - encodes and decodes a store's state file. It does no I/O.
+/* services/transfers/state_format.h - decodes the *image* of a store's state. It does no I/O.
  *
- * Integers are little-endian. A set is a u32 count followed by that many
- * pairs of u64, the first and last hash of each range.
+ * The state file of a store that has stopped is its image. That of a running store is a log
+ * (state_log.h), whose rows make up the image (state_rows.h).
+ *
+ * Integers are little-endian. A set is a u32 count followed by that many pairs of u64, the first
+ * and last hash of each range.
  *
  *     4    "HSTO"
  *     u32  format: 1 if the origin is ORIGIN_UNNAMED, so that the releases without origins can
@@ -35,17 +38,28 @@
 
 #include "services/transfers/transfers_internal.h"
 
+enum { FORMAT_UNNAMED = 1, FORMAT_WITH_ORIGIN = 2 };
+enum { PEER_OUT = 1 << 0, PEER_HAD_STORE = 1 << 1, PEER_OWED_ALL = 1 << 2, PEER_CLEAR = 1 << 3 };
+enum {
+    DISK_COVERED = 1 << 0,
+    DISK_NEW = 1 << 1,
+    DISK_SUPERSEDED = 1 << 2,
+    DISK_PENDING = 1 << 3,
+    DISK_RESTORED = 1 << 4
+};
+enum {
+    OTHER_UNCOVERED = 1 << 0,
+    OTHER_MISSED_LAPSES = 1 << 1,
+    OTHER_REMOVED = 1 << 2,
+    OTHER_RESTORED = 1 << 3
+};
+
 /* What the file says about the previous run. */
 struct previous_run {
     bool has_same_replicas;
     bool is_last;       /* no later run has left the file as it was */
     bool has_all_rings; /* it saved every ring that it used */
 };
-
-size_t state_format_bytes_max(const struct henge_transfers *transfers,
-                              const struct ranges *complete);
-bool state_format_encode(const struct henge_transfers *transfers, const struct ranges *complete,
-                         struct bytes_writer *writer);
 
 /* Returns false unless the magic is valid. The reader is then ready for the next two. */
 bool state_format_open(struct bytes_reader *reader);

@@ -38,7 +38,7 @@ enum henge_status store_file_read(struct memory *memory, const struct data_file 
                                   struct file_content *content_out) {
     char path[DATA_PATH_BYTES];
     const size_t size = file->directory[0] == '\0' ? 0 : data_file_size(file);
-    *content_out = (struct file_content){.size = size};
+    *content_out = (struct file_content){.size = size, .capacity = size};
     FILE *in = size == 0 ? NULL : fopen(data_file_path(file, path), "re");
     if (in == NULL) {
         return size == 0 ? HENGE_NOT_FOUND : HENGE_SYSTEM;
@@ -53,7 +53,7 @@ enum henge_status store_file_read(struct memory *memory, const struct data_file 
 }
 
 void store_file_release(struct memory *memory, const struct file_content *content) {
-    memory_release(memory, content->bytes, content->size, HENGE_MEMORY_CORE);
+    memory_release(memory, content->bytes, content->capacity, HENGE_MEMORY_CORE);
 }
 
 bool store_file_verify(const struct file_content *content, struct bytes_reader *reader_out) {

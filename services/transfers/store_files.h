@@ -1,6 +1,6 @@
 /* services/transfers/store_files.h - names and reads the files of a store in data_dir:
  *
- *     NAME.store-ID           the state file: state_format.h
+ *     NAME.store-ID           the state file: state_log.h and state_format.h
  *     NAME.store-ID.rings     whether that has every ring: core/storage/ring_tally.h
  *     NAME.store-ID.counter   with has_quorum_writes: disk_counter.c
  *     stores.lock             shared by the stores of one node: directory.c
@@ -26,7 +26,7 @@ size_t store_file_owner_bytes(const char *file_name);
 
 struct file_content {
     uint8_t *bytes;
-    size_t size;
+    size_t size, capacity;
 };
 
 /* Release the content even after a failure. Fails with HENGE_NOT_FOUND, HENGE_SYSTEM or

@@ -49,7 +49,8 @@
  *     exchange.c       messages to and from other stores
  *     complete.c       publishes the complete ranges to other threads
  *     directory.c      makes sure that data_dir belongs to this node
- *     state_format.c   encodes and decodes what survives a restart
+ *     state_format.c   decodes what survives a restart
+ *     state_rows.c     encodes it, as the rows of state_log.h
  *     state_file.c     saves that, and resumes from it
  *     shortfall.c      how much of the current ranges is complete
  *     departure.c      whether there are enough successors, and whether the member is to leave
@@ -355,15 +356,18 @@ void directory_init(struct henge_transfers *transfers);
 /* Fails with HENGE_INVALID, HENGE_CONFLICT or HENGE_SYSTEM, and reports the reason. */
 enum henge_status directory_claim(struct henge_transfers *transfers,
                                   const struct henge_transfers_options *options);
+/* Logs why the store cannot use data_dir, and raises transfers_refused. */
+void directory_refuse(struct henge_transfers *transfers, struct henge_condition_state *refusal);
 void directory_release(struct henge_transfers *transfers);
 
 /* state_file.c */
 void state_file_init(struct henge_transfers *transfers);
-/* Withdraws a failed save from the node's health. */
+/* Compacts the file, and withdraws a failed save from the node's health. */
 void state_file_detach(struct henge_transfers *transfers);
 void state_file_deinit(struct henge_transfers *transfers);
 /* Restores the state of the previous run, if there is a usable file. `generation` is this member's.
- * Fails with HENGE_NO_MEMORY, or HENGE_CONFLICT if the disk has been refused. */
+ * Fails with HENGE_NO_MEMORY, HENGE_UNSUPPORTED if the file is from a later release, or
+ * HENGE_CONFLICT if the disk has been refused. */
 enum henge_status state_file_load(struct henge_transfers *transfers,
                                   const struct henge_transfers_options *options,
                                   uint64_t generation);

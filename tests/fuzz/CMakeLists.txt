@@ -43,6 +43,8 @@ henge_fuzzer(replica SOURCES ${support}/nodes.c ${support}/replicas.c LINK repli
 henge_fuzzer(reply LINK henge_command control_client fuzz_daemon WRAP control_client_ask)
 henge_fuzzer(scenario LINK sim_runs)
 henge_fuzzer(seeds SOURCES ${support}/fake_resolver.c ${support}/nodes.c)
+henge_fuzzer(state_file LINK transfers)
+target_compile_definitions(fuzz_state_file PRIVATE STATE_VECTORS="${PROJECT_SOURCE_DIR}/tests/vectors/state_file")
 henge_fuzzer(store LINK transfers)
 henge_fuzzer(stream SOURCES connection.c WRAP seal_open)
 henge_fuzzer(tcp SOURCES connection.c)

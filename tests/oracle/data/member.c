@@ -4,6 +4,7 @@
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/quorum/copies.h"
 #include "tests/oracle/data/view.h"
+#include "tools/sim/history/store/torn_save.h"
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -205,6 +206,7 @@ void member_stop(struct member *member, enum stop stop, uint64_t start_ms) {
         struct saved_file *files = data_dir_save(path.chars);
         destroy(member);
         data_dir_restore(path.chars, files);
+        torn_save_leave(path.chars);
     }
     member->is_powered_off = stop == STOP_POWER_LOSS;
 }

@@ -15,6 +15,11 @@ henge_unit_test(test_default_tokens TIER ci
 henge_unit_test(test_places TIER ci
     SOURCES test_places.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK transfers simulation)
+henge_unit_test(test_state_file TIER ci
+    SOURCES test_state_file.c test_state_log.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
+    LINK transfers simulation)
+target_compile_definitions(test_state_file
+    PRIVATE STATE_VECTORS="${PROJECT_SOURCE_DIR}/tests/vectors/state_file")
 set(quorum_sources test_creation.c test_departures.c test_directories.c test_usable_copies.c
     test_cost.c
     test_old_disks.c test_quorum_writes.c test_retirement.c test_tidiness.c test_votes.c stores.c

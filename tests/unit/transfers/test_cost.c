@@ -179,16 +179,16 @@ Test(cost, a_drain_hands_off_everything_if_no_witness_vouches_for_the_file) {
 
 struct writes {
     struct stat last;
-    uint64_t bytes;
+    uint64_t bytes, saves;
 };
 
-/* Every save replaces the file. */
+/* A save appends to the file, or replaces it. */
 static void count_writes(struct writes *writes, int host) {
     struct stat now;
     cr_assert_eq(stat(stores_state_file(host), &now), 0);
-    if (now.st_ino != writes->last.st_ino) {
-        writes->bytes += (uint64_t)now.st_size;
-    }
+    const off_t kept = now.st_ino == writes->last.st_ino ? writes->last.st_size : 0;
+    writes->bytes += (uint64_t)(now.st_size - kept);
+    writes->saves += now.st_size != kept;
     writes->last = now;
 }
 
@@ -222,7 +222,7 @@ Test(cost, arrivals_are_saved_together) {
     replace_disk();
     const struct writes writes = refill_slowly();
     cr_assert_gt(stores[1][0].fetches, OWN_RANGES / 2);
-    cr_expect_leq(writes.bytes, 4 * (uint64_t)writes.last.st_size);
+    cr_expect_leq(writes.saves, 4);
 }
 
 Test(cost, a_new_holder_is_not_saved_as_late_as_an_arrival) {

@@ -83,11 +83,14 @@ Test(usable_copies, keys_lose_their_quorum_only_if_two_zones_are_impaired) {
     cr_expect(has_cause(0, "keys_unavailable", "h1") && has_cause(0, "keys_unavailable", "h3"));
 }
 
-/* A directory in the place of the temporary file makes every save fail. */
+/* Every save fails: a second link prevents appending, and a directory is in the place of the
+ * temporary file. */
 static void fill_disk(int host, bool is_full) {
     char path[256];
     (void)snprintf(path, sizeof(path), "%s.new", stores_state_file(host));
     cr_assert_eq(is_full ? mkdir(path, 0700) : rmdir(path), 0);
+    (void)snprintf(path, sizeof(path), "%s.link", stores_state_file(host));
+    cr_assert_eq(is_full ? link(stores_state_file(host), path) : unlink(path), 0);
 }
 
 /* Returns the share that h3 keeps across a restart during another member's outage. */

@@ -4,6 +4,8 @@
 #include "core/runtime/runtime_internal.h"
 #include "membership/membership.h"
 #include "membership/state/owner_list.h"
+#include "services/transfers/state_file.h"
+#include "services/transfers/store_files.h"
 #include "services/transfers/transfers_internal.h"
 
 static const struct membership *membership_of(const struct henge_node *node) {
@@ -84,4 +86,16 @@ void inspect_verify(const struct henge_node *node, bool is_thorough) {
     if (is_thorough) {
         gossip_node_verify_members(node->gossip);
     }
+}
+
+int64_t inspect_log_overhead(const struct henge_transfers *transfers) {
+    char suffix[STORE_SUFFIX_BYTES];
+    const struct data_file file = store_file_of(transfers, "", suffix);
+    struct memory memory;
+    struct file_content content;
+    memory_init(&memory, NULL);
+    const bool has_image = store_file_read(&memory, &file, &content) == HENGE_OK &&
+                           state_file_image(&memory, &content) == HENGE_OK;
+    store_file_release(&memory, &content);
+    return has_image ? (int64_t)data_file_size(&file) - (int64_t)content.size : 0;
 }

@@ -29,6 +29,8 @@ struct node_sizes inspect_sizes(const struct henge_node *node);
 bool inspect_is_removal_too_costly(const struct henge_node *node);
 /* The holders that are down, and in neither ring. */
 uint32_t inspect_missing_holders(const struct henge_transfers *transfers);
+/* Returns the size of the state file minus that of its image, which may be the larger one. */
+int64_t inspect_log_overhead(const struct henge_transfers *transfers);
 bool inspect_has_left(const struct henge_node *node);
 /* Changes whenever NAME.owners has to be written. */
 uint64_t inspect_saved_digest(const struct henge_node *node);

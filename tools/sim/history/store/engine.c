@@ -6,6 +6,7 @@
 #include "services/transfers/verify.h"
 #include "tools/sim/engine/sim_memory.h"
 #include "tools/sim/history/fleet/directories.h"
+#include "tools/sim/history/store/torn_save.h"
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -298,6 +299,7 @@ static void abandon_transfers(struct engine *engine) {
     directory_copy(data_dir, copy);
     henge_transfers_destroy(engine->transfers);
     directory_copy(copy, data_dir);
+    torn_save_leave(data_dir);
 }
 
 void engine_stop(struct machine *machine) {

@@ -8,11 +8,14 @@ enum { FORMER_MEMBER_BYTES = 96, PATIENCE = 60 /* in periods */ };
 /* So few members each own the whole ring, which is one range. Further ones split it up. */
 enum { WHOLE_RING_MEMBERS = 3, SPLIT_RING_BYTES = 256 };
 
-/* A disk that was restored under a new name also has its previous owner's files, set aside. */
+/* A disk that was restored under a new name also has its previous owner's files, set aside. The
+ * state file counts with the size of its image, since its log also has superseded rows. */
 static size_t saved_bytes(const struct server *server) {
     char own[HENGE_NAME_BYTES + sizeof(".store-")];
     snprintf(own, sizeof(own), "%s.store-", server->machine.name);
-    return directory_bytes(server->machine.data_dir, own);
+    const struct engine *engine = engine_of(server);
+    const int64_t overhead = engine_is_open(engine) ? inspect_log_overhead(engine->transfers) : 0;
+    return (size_t)((int64_t)directory_bytes(server->machine.data_dir, own) - overhead);
 }
 
 /* A former member may leave a short record, but no ranges. The ring and the ranges of the others
