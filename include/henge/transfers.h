@@ -187,7 +187,8 @@ enum henge_transfers_state {
  * HENGE_TRANSFERS_REFUSED; exit as for that. The call may first wait up to 5 s for the join, to
  * find out whether the node has to leave. HENGE_SYSTEM: data_dir cannot be read or locked. The log
  * explains any problem with a setting or the directory. HENGE_FULL: the node has 32 stores, or no
- * capacity for another reader, subscription or metadata pair. HENGE_STOPPED, HENGE_NO_MEMORY.
+ * capacity for another reader, subscription or metadata pair. HENGE_UNSUPPORTED: the state in
+ * data_dir is from a later release. HENGE_STOPPED, HENGE_NO_MEMORY.
  * [may block, for disk reads, and for the join and the leave before HENGE_CONFLICT] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_transfers_create(struct henge_node *node, const struct henge_transfers_options *options,

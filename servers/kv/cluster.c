@@ -281,7 +281,7 @@ static bool open_transfers(struct cluster *cluster, const char *directory, char 
     if (status == HENGE_CONFLICT) {
         cluster->failure = HENGE_REFUSED;
         snprintf(reason, HENGE_REASON_BYTES, "%s", disk_refused);
-    } else if (status == HENGE_SYSTEM) {
+    } else if (status == HENGE_SYSTEM || status == HENGE_UNSUPPORTED) {
         snprintf(reason, HENGE_REASON_BYTES, "the data_dir is unusable, as logged above");
     }
     return status == HENGE_OK;

@@ -196,6 +196,7 @@ struct saving {
     bool has_failed;
     int tally;             /* ring_tally.h; -1: none */
     uint32_t rings_number; /* of the last pair that the file covers */
+    bool may_roll_back;    /* the previous release may yet be started on the file */
     struct state_log log;
     uint64_t logged_rings; /* identifies the pair that is in the log */
 };

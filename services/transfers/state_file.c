@@ -16,6 +16,7 @@
 #include "services/transfers/state_format.h"
 #include "services/transfers/state_rows.h"
 #include "services/transfers/store_files.h"
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -87,6 +88,31 @@ static void distrust(struct henge_transfers *transfers, const struct data_file *
     transfers->saving.rings_number = 0;
 }
 
+/* A first start with this release may end in a withdrawal, after which the previous release must
+ * be able to start (node_files.h). NAME.generation shows when that has been ruled out. */
+static bool may_roll_back(struct henge_transfers *transfers) {
+    const struct henge_config *config = transfers->env->config;
+    struct generations generations;
+    if (transfers->saving.may_roll_back &&
+        generation_file_read(config->data_dir, config->name, &generations) == HENGE_OK) {
+        transfers->saving.may_roll_back = !generations.has_release;
+    }
+    return transfers->saving.may_roll_back;
+}
+
+/* Like state_batch_commit, but replaces the file with the image of the rows. */
+static int write_image(struct state_batch *batch, const struct data_file *file) {
+    const bool is_sealed = state_batch_seal(batch);
+    struct file_content content = {batch->bytes, batch->size, batch->capacity};
+    int reason = ENOMEM;
+    if (is_sealed && state_file_image(batch->memory, &content) == HENGE_OK) {
+        const char *image = (const char *)content.bytes;
+        reason = data_file_write(file, image, content.size) == HENGE_OK ? 0 : errno;
+    }
+    store_file_release(batch->memory, &content);
+    return reason;
+}
+
 /* Returns 0 or an errno value. */
 static int write_rows(struct henge_transfers *transfers, const struct data_file *file,
                       const struct ranges *complete) {
@@ -101,7 +127,7 @@ static int write_rows(struct henge_transfers *transfers, const struct data_file 
         saving->logged_rings = pair;
     }
     state_rows_put_store(transfers, complete, &batch);
-    return state_batch_commit(&batch, file);
+    return may_roll_back(transfers) ? write_image(&batch, file) : state_batch_commit(&batch, file);
 }
 
 static void save(struct henge_transfers *transfers) {
@@ -282,6 +308,7 @@ enum henge_status state_file_load(struct henge_transfers *transfers,
         transfers->saving.tally =
             ring_tally_open(tally_path_of(&file, tally_path), &run.has_all_rings);
     }
+    transfers->saving.may_roll_back = status == HENGE_OK;
     bool is_known = status == HENGE_OK && run.has_same_replicas && run.is_last && run.has_all_rings;
     if (options->has_quorum_writes) {
         resume_disk(transfers, options, generation, &run, status == HENGE_OK);

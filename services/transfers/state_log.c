@@ -153,6 +153,15 @@ int state_batch_commit(struct state_batch *batch, const struct data_file *file) 
     return reason;
 }
 
+bool state_batch_seal(struct state_batch *batch) {
+    state_log_reset(batch->log, batch->memory);
+    if (!reserve(batch, 0)) {
+        return false;
+    }
+    header_encode(batch->size, batch->checksum, batch->bytes);
+    return true;
+}
+
 /* --- Reading --- */
 
 static enum henge_status replay_rows(struct memory *memory, struct bytes_reader reader,

@@ -72,6 +72,9 @@ void state_batch_truncate(struct state_batch *batch, unsigned table, uint32_t in
  * resetting the log. A batch that began with state_log_can_append also fails if the file has to be
  * replaced, which the next one does. Blocks. */
 int state_batch_commit(struct state_batch *batch, const struct data_file *file);
+/* Instead of a commit, when the log is empty: turns the batch's bytes into a whole file, which the
+ * caller must free, even if this returns false for lack of memory. The log stays empty. */
+bool state_batch_seal(struct state_batch *batch);
 
 /* --- Reading --- */
 

@@ -75,6 +75,33 @@ Test(state_file, a_later_format_is_refused_and_left_alone) {
     expect_content(stores_state_file(LAST), bytes, size);
 }
 
+static uint8_t format_of(int host) {
+    static uint8_t bytes[FILE_BYTES_MAX];
+    cr_assert_gt(read_bytes(stores_state_file(host), bytes), 4);
+    return bytes[4];
+}
+
+Test(state_file, no_log_is_written_while_an_upgrade_can_still_be_refused) {
+    const struct henge_config *config = &hosts[LAST].config;
+    struct generations generations;
+    form(MEMBERS);
+    stores_stop(LAST);
+    const uint8_t image_format = format_of(LAST);
+    cr_assert_lt(image_format, STATE_FORMAT_LOG);
+    cr_assert_eq(generation_file_read(config->data_dir, config->name, &generations), HENGE_OK);
+    generations.has_release = false;
+    cr_assert_eq(generation_file_write(config->data_dir, config->name, &generations), HENGE_OK);
+    start_with_disk(LAST, -1);
+    stores_run(20);
+    cr_assert_eq(stores[LAST][0].transfers->schedule.save_ns, TIME_NEVER, "it has saved");
+    cr_expect_eq(format_of(LAST), image_format);
+    run(30 * SECOND);
+    restart(1, 0);
+    run(10 * SECOND);
+    cr_expect_eq(state_of(LAST), HENGE_TRANSFERS_COMPLETE);
+    cr_expect_eq(format_of(LAST), STATE_FORMAT_LOG);
+}
+
 /* The vectors are h0's log in a store of five, and the image that it left when it stopped. */
 Test(state_file, the_stored_log_has_the_stored_image) {
     struct memory memory;
