@@ -176,8 +176,9 @@ bool gossip_node_read(struct gossip_node *node, uint64_t now_ns) {
 /* Returns true if another node has already built the ring, or the thread's budget allows building
  * it now. Otherwise postpones the ring. */
 static bool request_ring_budget(struct gossip_node *node, uint64_t now_ns) {
-    if (!gossip_node_has_readers(node) ||
-        ring_cache_allows(node->ring_cache, membership_fingerprint(node->membership), now_ns)) {
+    const uint64_t members =
+        ring_set_members_fingerprint(&node->rings, membership_table(node->membership));
+    if (!gossip_node_has_readers(node) || ring_cache_allows(node->ring_cache, members, now_ns)) {
         return true;
     }
     publication_ring_postponed(&node->publication, now_ns,

@@ -230,6 +230,16 @@ void live_sums_member_changed(struct live_sums *sums, const struct member_change
     }
 }
 
+uint64_t live_hashes_change(const struct member_change *change, struct record *record) {
+    struct record *before = change->before_record != NULL ? change->before_record : record;
+    const bool was_live = !change->is_new && ring_policy_is_live(change->before_status);
+    if (change->slot == 0) {
+        return 0;
+    }
+    return (ring_policy_is_live(change->status) ? ring_hash_of_record(record, change->slot) : 0) -
+           (was_live ? ring_hash_of_record(before, change->slot) : 0);
+}
+
 void live_sums_verify(const struct live_sums *sums, const struct table *table) {
     struct live_sums expected = {0};
     for (uint32_t slot = 1; slot < table->count; slot++) {

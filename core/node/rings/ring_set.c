@@ -100,6 +100,10 @@ void ring_set_advance(struct ring_set *set, const struct ring_source *source) {
     transition(set, REBUILD_FINISHED);
 }
 
+uint64_t ring_set_members_fingerprint(const struct ring_set *set, const struct table *table) {
+    return set->live_hashes + ring_hash_of_record(table_member(table, 0)->record, 0);
+}
+
 /* Building one ring. */
 
 /* Takes over the reference to `replacement`, which may be NULL. */
@@ -137,7 +141,7 @@ static bool build(struct ring_set *set, const struct ring_source *source,
     if (table == NULL) {
         return false;
     }
-    table->members_fingerprint = source->table->fingerprint;
+    table->members_fingerprint = ring_set_members_fingerprint(set, source->table);
     struct shared_ring *built = shared_ring_create(set->memory, set->cache, table, &parameters,
                                                    installed_of(source, content));
     if (built == NULL) {

@@ -37,6 +37,7 @@ struct ring_set {
     struct ring_roles *roles;           /* NULL: none */
     enum ring_set_state state;
     bool has_only_joiners;      /* one of the current rings consists of JOINING members */
+    uint64_t live_hashes;       /* the sum of the ring hashes of the other live members */
     struct live_sums live_sums; /* maintained only while there are no rings */
 
     /* The identity of the current ring, whether or not it was built. */
@@ -56,6 +57,7 @@ void ring_set_deinit(struct ring_set *set);
 /* `record` is the member's record after the change. */
 static inline void ring_set_member_changed(struct ring_set *set, const struct member_change *change,
                                            struct record *record) {
+    set->live_hashes += live_hashes_change(change, record);
     if (set->current == NULL) {
         live_sums_member_changed(&set->live_sums, change, record);
     }
@@ -85,6 +87,10 @@ static inline bool ring_set_is_torn(const struct ring_set *set) {
 }
 
 /* Asserts that the rings match the identity and, unless the set is torn, each other. */
+/* Identifies the live members for the budget of ring_cache.h, in constant time. It ignores their
+ * metadata, on which the nodes of a store seldom agree while its ring changes. */
+uint64_t ring_set_members_fingerprint(const struct ring_set *set, const struct table *table);
+
 void ring_set_verify(const struct ring_set *set);
 
 #endif

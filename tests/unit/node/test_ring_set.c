@@ -120,3 +120,20 @@ Test(ring_set, the_first_reader_gets_the_version_that_was_announced_without_one)
     cr_assert_eq(henge_ring_version(rings->current->ring), 2);
     cr_assert_eq(henge_ring_fingerprint(rings->current->ring), announced);
 }
+
+Test(ring_set, the_budget_tells_members_apart_only_by_what_their_ring_depends_on) {
+    const struct table *table = parts.source.table;
+    cr_assert(rebuild_rings());
+    const uint64_t alone = ring_set_members_fingerprint(rings, table);
+    set_member("b", HENGE_ALIVE, HENGE_RING_JOINING);
+    const uint64_t joining = ring_set_members_fingerprint(rings, table);
+    add_member("b");
+    const uint64_t active = ring_set_members_fingerprint(rings, table);
+    cr_assert(alone != joining && joining != active && active != alone);
+    cr_assert(rebuild_rings());
+    add_member("b"); /* it has another record, but the same tokens */
+    cr_assert_eq(ring_set_members_fingerprint(rings, table), active);
+    cr_assert_eq(rings->current->table->members_fingerprint, active);
+    set_member("b", HENGE_DEAD, HENGE_RING_ACTIVE);
+    cr_assert_eq(ring_set_members_fingerprint(rings, table), alone);
+}
