@@ -6,8 +6,9 @@
 #include "core/node/stores/store_rings.h"
 #include "core/runtime/runtime_internal.h"
 
-/* The pause after a sample, which keeps its cost constant as the cluster grows. */
-#define PAUSE_NS_PER_MEMBER (100 * NS_PER_US)
+/* The pause after a sample, which keeps its cost constant as the cluster grows. It is a second at
+ * 1,000 members, where their markers take longer than that to spread. */
+#define PAUSE_NS_PER_MEMBER (1 * NS_PER_MS)
 
 /* The rings on which some member has a store. */
 struct used_rings {
