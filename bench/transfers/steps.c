@@ -1,6 +1,7 @@
 /* bench/transfers/steps.c - see steps.h. */
 #include "bench/transfers/steps.h"
 #include "base/min_max.h"
+#include "bench/common/quantity.h"
 #include "bench/transfers/clients.h"
 #include "bench/transfers/require.h"
 #include <time.h>
@@ -169,6 +170,16 @@ static void measure_idle(struct run *run, struct costs *costs) {
         (double)(end.written_bytes - start.written_bytes) / seconds_since(start);
 }
 
+/* A large cluster takes minutes, so each step is shown as soon as it has finished. */
+static void print_progress(const struct run *run, const struct step_cost *cost) {
+    char texts[2][QUANTITY_BYTES];
+    fprintf(stderr, "%s %s a store: %.0f fetches, %s sent, %s written, stable after %.0f s, ",
+            step_name(run->step), has_store(run) ? "with" : "without", cost->fetches,
+            quantity_text(cost->sent_bytes, "B", texts[0]),
+            quantity_text(cost->written_bytes, "B", texts[1]), cost->stable_s);
+    fprintf(stderr, "%.1f s of CPU time\n", cost->cpu_s);
+}
+
 struct costs steps_run(const struct cluster_shape *shape) {
     struct run run = {.shape = shape, .clients = clients_of(shape)};
     struct costs costs;
@@ -182,8 +193,7 @@ struct costs steps_run(const struct cluster_shape *shape) {
         }
         cost->sent_bytes -= costs.idle_sent_bytes * seconds;
         cost->written_bytes -= costs.idle_written_bytes * seconds;
-        fprintf(stderr, "%s %s a store: done in %.1f s of CPU time\n", step_name(run.step),
-                has_store(&run) ? "with" : "without", cost->cpu_s);
+        print_progress(&run, cost);
     }
     costs.reads = run.clients.reads;
     cluster_destroy();
