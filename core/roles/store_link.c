@@ -363,6 +363,10 @@ void store_links_destroy(struct henge_node *node) {
 }
 
 static void take(const struct henge_node *node, struct store_link *link, struct store_call *call) {
+    if (call->skips_rings && link->rings_count > 2) {
+        release_rings(link, 1, link->rings_count - 2);
+        link->rings[1].follows_gap = true;
+    }
     const bool is_full = link->rings_count == STORE_RINGS_MAX;
     call->rings_count = link->rings_count - is_full;
     for (uint32_t i = 0; i < call->rings_count; i++) {

@@ -37,7 +37,7 @@ struct store_notes {
 struct store_rings {
     const struct henge_ring *ring[2]; /* by enum henge_ring_which */
     uint32_t number;                  /* counts the pairs of the link, from 1 */
-    bool follows_gap;                 /* rings before these were dropped: the queue was full */
+    bool follows_gap;                 /* rings before these were dropped */
 };
 
 /* The markers of a node whose record has no space for them (services/transfers/marker.h). */
@@ -135,6 +135,8 @@ struct store_call {
     const char *role, *name;
     uint32_t replicas;
     struct henge_events *events;
+
+    bool skips_rings; /* TAKE: drop those between the pair that is in use and the newest */
 
     /* TAKE fills these. The rings stay valid until GIVE releases them, and TAKE repeats them. */
     struct store_rings rings[STORE_RINGS_MAX - 1];

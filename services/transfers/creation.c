@@ -64,6 +64,14 @@ static void forget_earlier_rings(struct henge_transfers *transfers) {
         }
     }
     peer_table_prune_holders(&transfers->peers);
+    transfers->creation.has_gap = false;
+}
+
+/* It does not know what it has owned in the gap, and it records no debts for the rings that follow.
+ * Both are harmless, because it stays blank until it has forgotten its earlier rings. */
+void creation_skip_rings(struct henge_transfers *transfers) {
+    transfers->creation.has_gap = true;
+    release_outdate_views(&transfers->release);
 }
 
 /* Founders choose their tokens in turns, and enter a store only afterwards. A peer that has entered
@@ -86,6 +94,9 @@ static bool should_stay_blank(const struct henge_transfers *transfers) {
     const struct store_peer *self = transfers->self;
     if (!transfers->creation.is_blank) {
         return false;
+    }
+    if (transfers->creation.has_gap) {
+        return true;
     }
     if (self->state == HENGE_RING_JOINING && self->is_in_ring[HENGE_RING_CURRENT]) {
         return !is_ring_steady(transfers) || transfers->roster.is_ring_pending ||

@@ -15,7 +15,10 @@ enum { PROGRESS_STEP_PERCENT = 10 };
 #define DIGEST_PAUSE_NS (1 * NS_PER_S)
 
 static struct outlook outlook_of(const struct henge_transfers *transfers) {
+    const bool is_waiting_for_quiet = quiet_any_lagging(transfers, is_waited_for);
     struct outlook outlook = {
+        .is_waiting = is_waiting_for_quiet,
+        .is_moving = is_waiting_for_quiet,
         .is_steady = true,
         .has_next = henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]) > 0};
     FOR_EACH_BUSY_PEER(peer, &transfers->peers) {

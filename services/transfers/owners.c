@@ -1,10 +1,43 @@
 /* services/transfers/owners.c - looks up the owners of ranges, as entries of the table of peers. */
-#include "base/hash.h"
+#include "base/assert.h"
 #include "services/transfers/transfers_internal.h"
+
+bool ring_peers_find(struct henge_transfers *transfers, const struct henge_ring *ring,
+                     struct ring_peers *peers_out) {
+    uint32_t slots = 0;
+    for (size_t left = henge_ring_members_count(ring); left > 0; slots++) {
+        left -= henge_ring_name(ring, slots) != NULL;
+    }
+    *peers_out = (struct ring_peers){.ring = ring};
+    if (slots == 0) {
+        return true;
+    }
+    peers_out->by_slot = memory_alloc_array(&transfers->memory, slots, sizeof(struct store_peer *),
+                                            HENGE_MEMORY_CORE);
+    bool has_memory = peers_out->by_slot != NULL;
+    peers_out->slots = has_memory ? slots : 0;
+    for (uint32_t slot = 0; has_memory && slot < slots; slot++) {
+        const char *name = henge_ring_name(ring, slot);
+        peers_out->by_slot[slot] = name == NULL ? NULL : peer_table_get(&transfers->peers, name);
+        has_memory = name == NULL || peers_out->by_slot[slot] != NULL;
+    }
+    return has_memory;
+}
+
+void ring_peers_clear(struct ring_peers *peers, struct memory *memory) {
+    memory_release(memory, (void *)peers->by_slot, peers->slots * sizeof(struct store_peer *),
+                   HENGE_MEMORY_CORE);
+    *peers = (struct ring_peers){0};
+}
 
 struct store_peer *peer_in(const struct henge_transfers *transfers, const struct henge_ring *ring,
                            uint32_t slot) {
-    return peer_table_find(&transfers->peers, hash64_text(henge_ring_name(ring, slot)));
+    const struct rings *rings = &transfers->rings;
+    const struct ring_peers *pair =
+        ring == rings->of[0] || ring == rings->of[1] ? rings->peers : rings->incoming;
+    const struct ring_peers *peers = &pair[ring != pair[0].ring];
+    ASSERT(peers->ring == ring && slot < peers->slots);
+    return peers->by_slot[slot];
 }
 
 void owners_add(const struct henge_transfers *transfers, const struct henge_ring *ring,

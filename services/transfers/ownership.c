@@ -4,7 +4,6 @@
  * The work is proportional to the ranges that move, after one pass over the rings. A change has two
  * phases. The first allocates and is idempotent, so it can be repeated when memory runs out; the
  * second cannot fail. */
-#include "base/hash.h"
 #include "base/range_digest.h"
 #include "services/transfers/transfers_internal.h"
 
@@ -20,32 +19,12 @@ struct change {
     struct ranges provisional; /* holdings.h, after the change */
 };
 
-/* Calls peer_table_get, or marks the peers as members of the ring. */
-static bool visit_members(struct henge_transfers *transfers, const struct henge_ring *ring,
-                          const enum henge_ring_which *marked) {
-    size_t left = henge_ring_members_count(ring);
-    for (uint32_t slot = 0; left > 0 && slot < HENGE_NO_SLOT; slot++) {
-        const char *name = henge_ring_name(ring, slot);
-        struct store_peer *peer = name == NULL ? NULL : peer_table_get(&transfers->peers, name);
-        if (name != NULL && peer == NULL) {
-            return false;
-        }
-        if (peer != NULL && marked != NULL) {
-            peer->is_in_ring[*marked] = true;
-        }
-        left -= peer != NULL;
-    }
-    return true;
-}
-
-static uint64_t digest_of(struct range range) {
-    return range_digest_term(range.first, range.last);
-}
-
 static bool note_move(struct henge_transfers *transfers, struct change *change,
                       enum henge_ring_which which, const struct henge_ring_move *move,
-                      struct range range) {
+                      struct range range, uint64_t digest) {
     struct memory *memory = &transfers->memory;
+    struct store_peer *const *old_peers = transfers->rings.peers[which].by_slot;
+    struct store_peer *const *new_peers = transfers->rings.incoming[which].by_slot;
     bool has_memory = true;
     if (which == HENGE_RING_NEXT && transfers->disk.id != 0) {
         has_memory &=
@@ -55,9 +34,8 @@ static bool note_move(struct henge_transfers *transfers, struct change *change,
         if ((move->lost >> i & 1) == 0) {
             continue;
         }
-        struct store_peer *peer =
-            peer_in(transfers, transfers->rings.of[which], move->old_slots[i]);
-        peer->digest_change[which] -= digest_of(range);
+        struct store_peer *peer = old_peers[move->old_slots[i]];
+        peer->digest_change[which] -= digest;
         has_memory &= which == HENGE_RING_NEXT || witness_move(transfers, peer, range, true);
         if (which == HENGE_RING_CURRENT && !peer->is_in_ring[HENGE_RING_NEXT]) {
             has_memory &= ranges_add(&change->drained, memory, range);
@@ -73,9 +51,8 @@ static bool note_move(struct henge_transfers *transfers, struct change *change,
         if ((move->gained >> i & 1) == 0) {
             continue;
         }
-        struct store_peer *peer =
-            peer_in(transfers, change->rings->ring[which], move->new_slots[i]);
-        peer->digest_change[which] += digest_of(range);
+        struct store_peer *peer = new_peers[move->new_slots[i]];
+        peer->digest_change[which] += digest;
         has_memory &= which == HENGE_RING_NEXT || witness_move(transfers, peer, range, false);
         if (which == HENGE_RING_CURRENT && transfers->disk.id != 0 &&
             !peer->is_in_ring[HENGE_RING_CURRENT] && peer->is_in_ring[HENGE_RING_NEXT]) {
@@ -98,15 +75,16 @@ static bool note_moves(struct henge_transfers *transfers, struct change *change,
         henge_ring_diff_begin(old, ring, transfers->replicas, &cursor) != HENGE_OK) {
         return true;
     }
-    bool has_memory = visit_members(transfers, ring, NULL);
+    bool has_memory = true;
     while (has_memory && henge_ring_diff_next(&cursor, &move) == HENGE_OK) {
         struct range parts[2];
         const int count =
             (move.lost | move.gained) == 0 ? 0 : range_split(move.after, move.until, parts);
         for (int i = 0; i < count; i++) {
+            const uint64_t digest = range_digest_term(parts[i].first, parts[i].last);
             has_memory &= ranges_add(&change->moved, &transfers->memory, parts[i]);
             for (enum henge_ring_which which = first; which <= last; which++) {
-                has_memory &= note_move(transfers, change, which, &move, parts[i]);
+                has_memory &= note_move(transfers, change, which, &move, parts[i], digest);
             }
         }
     }
@@ -220,9 +198,18 @@ static bool drop_claims(struct henge_transfers *transfers, const struct change *
     return has_memory && disk_lose_ranges(&transfers->disk, &change->lost);
 }
 
+/* A blank disk that has skipped rings is about to cancel its debts (creation.c). */
+static bool add_debts(struct henge_transfers *transfers, struct change *change) {
+    const struct henge_ring *const *rings = change->rings->ring;
+    return transfers->creation.has_gap ||
+           (ranges_intersect(&change->moved, &transfers->memory, &transfers->holdings.stored) &&
+            for_each_piece(transfers, &change->moved, owe_new_owners, rings) &&
+            (MUTANT(DELETES_WITHOUT_EVIDENCE) ||
+             for_each_piece(transfers, &change->lost, owe_all_owners, rings)));
+}
+
 static bool prepare(struct henge_transfers *transfers, struct change *change, bool *has_moved_out) {
     struct memory *memory = &transfers->memory;
-    const struct henge_ring *const *rings = change->rings->ring;
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         struct store_peer *peer = transfers->peers.all[i];
         peer->digest_change[0] = peer->digest_change[1] = 0;
@@ -236,12 +223,8 @@ static bool prepare(struct henge_transfers *transfers, struct change *change, bo
     return ranges_unite(&change->owned, memory, &change->owns[0]) &&
            ranges_unite(&change->owned, memory, &change->owns[1]) &&
            ranges_unite(&change->lost, memory, &transfers->holdings.owned) &&
-           ranges_subtract(&change->lost, memory, &change->owned) &&
-           ranges_intersect(&change->moved, memory, &transfers->holdings.stored) &&
-           for_each_piece(transfers, &change->moved, owe_new_owners, rings) &&
+           ranges_subtract(&change->lost, memory, &change->owned) && add_debts(transfers, change) &&
            for_each_piece(transfers, &change->drained, note_successors, NULL) &&
-           (MUTANT(DELETES_WITHOUT_EVIDENCE) ||
-            for_each_piece(transfers, &change->lost, owe_all_owners, rings)) &&
            (change->lost.count == 0 || keep_owned(transfers, &change->owned)) &&
            drop_regrouped(transfers, change) && find_provisional(transfers, change) &&
            drop_claims(transfers, change) && holdings_store(&transfers->holdings, &change->owned);
@@ -263,6 +246,24 @@ static void start_over(struct henge_transfers *transfers, bool has_grown) {
     schedule_save(&transfers->schedule);
 }
 
+static void adopt_ring(struct henge_transfers *transfers, enum henge_ring_which which) {
+    struct rings *rings = &transfers->rings;
+    const struct ring_peers adopted = rings->incoming[which];
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        struct store_peer *peer = transfers->peers.all[i];
+        peer->digest[which] += peer->digest_change[which];
+        peer->is_in_ring[which] = false;
+    }
+    for (uint32_t slot = 0; slot < adopted.slots; slot++) {
+        if (adopted.by_slot[slot] != NULL) {
+            adopted.by_slot[slot]->is_in_ring[which] = true;
+        }
+    }
+    rings->incoming[which] = rings->peers[which];
+    rings->peers[which] = adopted;
+    rings->of[which] = adopted.ring;
+}
+
 static void commit(struct henge_transfers *transfers, struct change *change, bool has_moved) {
     const bool has_grown = henge_ring_members_count(change->rings->ring[HENGE_RING_NEXT]) >
                            henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]);
@@ -271,13 +272,7 @@ static void commit(struct henge_transfers *transfers, struct change *change, boo
         transfers->rings.fingerprint_ns = transfers->now_ns;
     }
     for (enum henge_ring_which which = 0; which <= HENGE_RING_NEXT; which++) {
-        for (uint32_t i = 0; i < transfers->peers.count; i++) {
-            struct store_peer *peer = transfers->peers.all[i];
-            peer->digest[which] += peer->digest_change[which];
-            peer->is_in_ring[which] = false;
-        }
-        transfers->rings.of[which] = change->rings->ring[which];
-        (void)visit_members(transfers, transfers->rings.of[which], &which); /* they all exist */
+        adopt_ring(transfers, which);
     }
     holdings_adopt(&transfers->holdings, change->owns, &change->owned);
     holdings_adopt_provisional(&transfers->holdings, &change->provisional);
@@ -301,14 +296,21 @@ static bool change_rings(struct henge_transfers *transfers, const struct store_r
     for (uint32_t i = 0; rings->follows_gap && i < transfers->peers.count; i++) {
         witness_abstain(transfers, transfers->peers.all[i]);
     }
-    const bool is_unknown = transfers->holdings.content == CONTENT_UNKNOWN || rings->follows_gap;
-    const bool has_memory = (!is_unknown || (visit_members(transfers, rings->ring[0], NULL) &&
-                                             visit_members(transfers, rings->ring[1], NULL) &&
-                                             debts_assume_the_worst(transfers))) &&
+    if (rings->follows_gap && transfers->creation.is_blank) {
+        creation_skip_rings(transfers);
+    }
+    const bool is_unknown = transfers->holdings.content == CONTENT_UNKNOWN ||
+                            (rings->follows_gap && !transfers->creation.is_blank);
+    struct ring_peers *incoming = transfers->rings.incoming;
+    const bool has_memory = ring_peers_find(transfers, rings->ring[0], &incoming[0]) &&
+                            ring_peers_find(transfers, rings->ring[1], &incoming[1]) &&
+                            (!is_unknown || debts_assume_the_worst(transfers)) &&
                             prepare(transfers, &change, &has_moved);
     if (has_memory) {
         commit(transfers, &change, has_moved);
     }
+    ring_peers_clear(&incoming[0], &transfers->memory);
+    ring_peers_clear(&incoming[1], &transfers->memory);
     struct ranges *sets[] = {&change.owns[0],   &change.owns[1], &change.owned,
                              &change.moved,     &change.lost,    &change.drained,
                              &change.regrouped, &change.joined,  &change.provisional};
@@ -338,6 +340,8 @@ static void replace_start(struct rings *rings, struct henge_ring *current,
 }
 
 void ownership_deinit(struct henge_transfers *transfers) {
+    ring_peers_clear(&transfers->rings.peers[0], &transfers->memory);
+    ring_peers_clear(&transfers->rings.peers[1], &transfers->memory);
     replace_start(&transfers->rings, NULL, NULL);
 }
 

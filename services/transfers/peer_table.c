@@ -3,8 +3,6 @@
 #include "base/hash.h"
 #include <stdio.h>
 
-enum { WORD_BITS = 64 };
-
 struct peer_table peer_table_of(struct memory *memory) {
     return (struct peer_table){.memory = memory, .by_id = map_of(memory, HENGE_MEMORY_CORE)};
 }
@@ -15,7 +13,7 @@ void peer_table_deinit(struct peer_table *peers) {
     }
     memory_release(peers->memory, peers->all, peers->capacity * sizeof(struct store_peer *),
                    HENGE_MEMORY_CORE);
-    memory_release(peers->memory, peers->busy, peers->busy_capacity * sizeof(*peers->busy),
+    memory_release(peers->memory, peers->bits, peers->bits_capacity * sizeof(*peers->bits),
                    HENGE_MEMORY_CORE);
     map_deinit(&peers->by_id);
 }
@@ -31,8 +29,8 @@ struct store_peer *peer_table_get(struct peer_table *peers, const char *name) {
     if (peer != NULL || !map_reserve(&peers->by_id) ||
         !memory_grow_array(peers->memory, &peers->all, &peers->capacity, peers->count, UINT32_MAX,
                            sizeof(struct store_peer *), HENGE_MEMORY_CORE) ||
-        !memory_grow_array(peers->memory, &peers->busy, &peers->busy_capacity,
-                           peers->count / WORD_BITS, UINT32_MAX, sizeof(*peers->busy),
+        !memory_grow_array(peers->memory, &peers->bits, &peers->bits_capacity,
+                           peers->count / PEERS_PER_WORD, UINT32_MAX, sizeof(*peers->bits),
                            HENGE_MEMORY_CORE)) {
         return peer;
     }
@@ -49,7 +47,7 @@ struct store_peer *peer_table_get(struct peer_table *peers, const char *name) {
 }
 
 void peer_table_touch(struct peer_table *peers, const struct store_peer *peer) {
-    peers->busy[peer->index / WORD_BITS] |= UINT64_C(1) << peer->index % WORD_BITS;
+    peers->bits[peer->index / PEERS_PER_WORD].busy |= UINT64_C(1) << peer->index % PEERS_PER_WORD;
 }
 
 void peer_table_touch_all(struct peer_table *peers) {
@@ -58,18 +56,31 @@ void peer_table_touch_all(struct peer_table *peers) {
     }
 }
 
-void peer_table_rest(struct peer_table *peers, const struct store_peer *peer) {
-    peers->busy[peer->index / WORD_BITS] &= ~(UINT64_C(1) << peer->index % WORD_BITS);
+void peer_table_rest(struct peer_table *peers, const struct store_peer *peer, bool is_lagging) {
+    struct peer_bits *word = &peers->bits[peer->index / PEERS_PER_WORD];
+    const uint64_t bit = UINT64_C(1) << peer->index % PEERS_PER_WORD;
+    word->busy &= ~bit;
+    word->lagging = is_lagging ? word->lagging | bit : word->lagging & ~bit;
 }
 
-struct store_peer *peer_table_busy_from(const struct peer_table *peers, uint32_t index) {
-    for (; index < peers->count; index += WORD_BITS - index % WORD_BITS) {
-        const uint64_t bits = peers->busy[index / WORD_BITS] >> index % WORD_BITS;
+static struct store_peer *find_from(const struct peer_table *peers, uint32_t index, bool is_busy) {
+    for (; index < peers->count; index += PEERS_PER_WORD - index % PEERS_PER_WORD) {
+        const struct peer_bits *word = &peers->bits[index / PEERS_PER_WORD];
+        const uint64_t bits =
+            (is_busy ? word->busy : word->lagging & ~word->busy) >> index % PEERS_PER_WORD;
         if (bits != 0) {
             return peers->all[index + (uint32_t)__builtin_ctzll(bits)];
         }
     }
     return NULL;
+}
+
+struct store_peer *peer_table_busy_from(const struct peer_table *peers, uint32_t index) {
+    return find_from(peers, index, true);
+}
+
+struct store_peer *peer_table_lagging_from(const struct peer_table *peers, uint32_t index) {
+    return find_from(peers, index, false);
 }
 
 bool peer_table_has_missing(const struct peer_table *peers) {
@@ -152,7 +163,7 @@ void peer_table_remove(struct peer_table *peers, uint32_t index) {
     struct store_peer *peer = peers->all[index];
     struct store_peer *last = peers->all[--peers->count];
     peer_table_touch(peers, peer);
-    peer_table_rest(peers, last);
+    peer_table_rest(peers, last, false);
     last->index = index;
     peers->all[index] = last;
     *map_find(&peers->by_id, last->id) = index;

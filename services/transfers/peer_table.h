@@ -71,11 +71,20 @@ struct store_peer {
     struct peer_disk disk;
     struct testimony testimony;
     uint64_t confirmed_round; /* retirement.c: the last attempt that it has confirmed */
+    bool was_untidy;          /* tidiness.c: at the last survey */
     uint64_t excuses_ns;      /* tidiness.c: until when a handoff from it need not be advertised */
     struct {
         uint64_t since_ns; /* TIME_NEVER: it is not */
         uint32_t lifetime;
     } ready; /* settled.c */
+};
+
+enum { PEERS_PER_WORD = 64 };
+
+/* A bit for each index (quiet.c). */
+struct peer_bits {
+    uint64_t busy;    /* clear only for a quiet peer */
+    uint64_t lagging; /* among those that are not busy */
 };
 
 struct peer_table {
@@ -84,8 +93,8 @@ struct peer_table {
     uint32_t count, capacity;
     struct map by_id;
     struct store_peer *holders; /* a list that includes every peer whose `holds` is not empty */
-    uint64_t *busy; /* a bit for each index, which is clear only for a quiet peer (quiet.c) */
-    uint32_t busy_capacity;
+    struct peer_bits *bits;
+    uint32_t bits_capacity;
 };
 
 struct peer_table peer_table_of(struct memory *memory);
@@ -100,9 +109,14 @@ void peer_table_remove(struct peer_table *peers, uint32_t index);
 void peer_table_touch(struct peer_table *peers, const struct store_peer *peer);
 void peer_table_touch_all(struct peer_table *peers);
 /* The peer is quiet. */
-void peer_table_rest(struct peer_table *peers, const struct store_peer *peer);
+void peer_table_rest(struct peer_table *peers, const struct store_peer *peer, bool is_lagging);
+static inline bool peer_table_is_busy(const struct peer_table *peers, uint32_t index) {
+    return (peers->bits[index / PEERS_PER_WORD].busy >> index % PEERS_PER_WORD & 1) != 0;
+}
 /* Returns the first busy peer from this index on, or NULL. */
 struct store_peer *peer_table_busy_from(const struct peer_table *peers, uint32_t index);
+/* The same for the lagging peers that are not busy. */
+struct store_peer *peer_table_lagging_from(const struct peer_table *peers, uint32_t index);
 bool peer_table_has_missing(const struct peer_table *peers);
 
 /* The body may touch or rest any peer, but must remove none. */

@@ -91,42 +91,49 @@ static bool may_fetch(const struct henge_transfers *transfers) {
            transfers->now_ns - transfers->rings.changed_ns >= transfers->settle_ns;
 }
 
-/* Process changes before datagrams, so that a receipt never cancels a debt that arose after it. */
-static enum henge_status take_input(struct henge_transfers *transfers, uint32_t *released_out) {
-    struct memory *memory = transfers->env->memory;
-    struct store_call input = {.operation = STORE_TAKE, .unlisted = &transfers->unlisted};
-    if (atomic_load_explicit(&transfers->link->has_input, memory_order_relaxed) ||
-        transfers->progress.must_retake || transfers->roster.has_tentative_tokens) {
-        const enum henge_status status = store_call(transfers, &input);
-        if (status != HENGE_OK) {
-            return status;
-        }
-        if (transfers->unlisted.count > 0) {
-            schedule_scan(&transfers->schedule); /* the node's stores may have changed */
-        }
+static enum henge_status take_input(struct henge_transfers *transfers,
+                                    struct store_call *input_out) {
+    *input_out = (struct store_call){.operation = STORE_TAKE,
+                                     .skips_rings = transfers->standby.is_on,
+                                     .unlisted = &transfers->unlisted};
+    if (!atomic_load_explicit(&transfers->link->has_input, memory_order_relaxed) &&
+        !transfers->progress.must_retake && !transfers->roster.has_tentative_tokens &&
+        !transfers->standby.is_on) {
+        return HENGE_OK;
     }
-    bool has_memory = take_rings(transfers, &input, released_out);
-    has_memory &= take_members(transfers, &input);
-    roster_update_pending(transfers, input.has_tentative_tokens);
+    const enum henge_status status = store_call(transfers, input_out);
+    if (transfers->unlisted.count > 0) {
+        schedule_scan(&transfers->schedule); /* the node's stores may have changed */
+    }
+    return status;
+}
+
+/* Process changes before datagrams, so that a receipt never cancels a debt that arose after it. */
+static enum henge_status apply_input(struct henge_transfers *transfers, struct store_call *input,
+                                     uint32_t *released_out) {
+    struct memory *memory = transfers->env->memory;
+    bool has_memory = take_rings(transfers, input, released_out);
+    has_memory &= take_members(transfers, input);
+    roster_update_pending(transfers, input->has_tentative_tokens);
     check_readers(transfers);
     if (has_memory) {
-        creation_step(transfers, input.must_initialize);
+        creation_step(transfers, input->must_initialize);
     }
     /* The notice of an absence can come after the majority is back, which would be too late. A
      * blank disk is no different from a new one, which is not checked either. */
-    if (input.has_lost_majority && transfers->disk.is_covered && !transfers->creation.is_blank) {
+    if (input->has_lost_majority && transfers->disk.is_covered && !transfers->creation.is_blank) {
         schedule_add(&transfers->schedule, CHORE_DOUBT_DISK);
     }
     react(transfers);
     has_memory = has_memory && debts_step(transfers);
     transfers->progress.may_fetch =
         has_memory && may_fetch(transfers); /* the answers depend on it */
-    for (const struct store_note *note = input.datagrams.first; has_memory && note != NULL;
+    for (const struct store_note *note = input->datagrams.first; has_memory && note != NULL;
          note = note->next) {
         exchange_receive(transfers, note);
     }
-    store_notes_clear(&input.changes, memory);
-    store_notes_clear(&input.datagrams, memory);
+    store_notes_clear(&input->changes, memory);
+    store_notes_clear(&input->datagrams, memory);
     transfers->progress.must_retake = !has_memory;
     return has_memory ? HENGE_OK : HENGE_NO_MEMORY;
 }
@@ -291,6 +298,14 @@ static uint64_t step(struct henge_transfers *transfers, bool is_soon) {
     return time_earlier(time_earlier(exchange_ns, disk_ns), next_time(transfers, is_soon));
 }
 
+static bool has_changes(struct henge_transfers *transfers, bool had_events) {
+    if (transfers->standby.is_on) {
+        return atomic_load_explicit(&transfers->link->has_input, memory_order_relaxed);
+    }
+    return had_events || !progress_is_up_to_date(transfers) ||
+           !own_marker_shows_majority(transfers);
+}
+
 enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64_t now_ns,
                                        uint64_t *next_ns_out) {
     bool had_events;
@@ -301,16 +316,23 @@ enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64
     atomic_store_explicit(&transfers->link->has_polled, true, memory_order_relaxed);
     transfers->now_ns = now_ns > transfers->now_ns ? now_ns : transfers->now_ns;
     roster_publish_majority(transfers);
-    transfers->progress.was_idle = !had_events && now_ns < transfers->schedule.idle_until_ns &&
-                                   progress_is_up_to_date(transfers) &&
-                                   own_marker_shows_majority(transfers);
+    transfers->progress.was_idle =
+        now_ns < transfers->schedule.idle_until_ns && !has_changes(transfers, had_events);
     if (transfers->progress.was_idle) {
         *next_ns_out = transfers->schedule.idle_until_ns;
         return HENGE_OK;
     }
     transfers->progress.may_fetch = false;
     release_stop_deleting(&transfers->release);
-    const enum henge_status status = take_input(transfers, &rings_released);
+    struct store_call input;
+    enum henge_status status = take_input(transfers, &input);
+    if (status == HENGE_OK && standby_decide(transfers, &input)) {
+        store_notes_clear(&input.datagrams, transfers->env->memory); /* their senders retry */
+        *next_ns_out = now_ns + RECHECK_NS;
+        schedule_sleep(&transfers->schedule, *next_ns_out);
+        return HENGE_OK;
+    }
+    status = status == HENGE_OK ? apply_input(transfers, &input, &rings_released) : status;
     if (status == HENGE_OK) {
         *next_ns_out = step(transfers, had_events);
     } else {
@@ -332,8 +354,9 @@ enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64
 
 void progress_end(struct henge_transfers *transfers) {
     uint32_t rings_released = 0;
-    if (transfers->env->config->data_dir[0] != '\0') {
-        (void)take_input(transfers, &rings_released);
+    struct store_call input;
+    if (transfers->env->config->data_dir[0] != '\0' && take_input(transfers, &input) == HENGE_OK) {
+        (void)apply_input(transfers, &input, &rings_released);
     }
     if (transfers->schedule.save_ns != TIME_NEVER) {
         schedule_save(&transfers->schedule);

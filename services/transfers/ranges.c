@@ -11,6 +11,10 @@ void ranges_clear(struct ranges *ranges, struct memory *memory) {
 uint32_t ranges_search(const struct ranges *ranges, uint64_t hash) {
     uint32_t low = 0;
     uint32_t high = ranges->count;
+    /* Most sets are built in order. */
+    if (high > 1 && ranges->all[high - 2].last < hash) {
+        low = high - 1;
+    }
     while (low < high) {
         const uint32_t middle = low + (high - low) / 2;
         if (ranges->all[middle].last < hash) {

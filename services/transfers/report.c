@@ -15,8 +15,6 @@
 
 enum { NAMED_MAX = 4, NAMES_BYTES = (NAMED_MAX + 1) * (HENGE_NAME_BYTES + 16) };
 
-typedef bool peer_test(const struct henge_transfers *transfers, const struct store_peer *peer);
-
 /* Returns how many peers pass the test. */
 static uint32_t write_names(const struct henge_transfers *transfers, peer_test *test,
                             char text[NAMES_BYTES]) {

@@ -234,6 +234,9 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     const bool was_paired = peer->marker.instance != 0;
     const bool was_readable = peer_is_readable(peer), was_void = peer_is_void(peer);
     peer_table_touch(&transfers->peers, peer);
+    if (peer->marker.haste > 0 && (has_restarted || has_new_store || marker == NULL)) {
+        peer_table_touch_all(&transfers->peers); /* the highest haste may fall */
+    }
     if (has_restarted || has_new_store || (peer->is_up && !is_up)) {
         interrupt(transfers, peer);
     } else if (peer->is_up != is_up || was_paired != (marker != NULL)) {
@@ -361,13 +364,18 @@ enum henge_status roster_check_no_store(const struct henge_transfers *transfers)
 }
 
 static bool take_members(struct henge_transfers *transfers, const struct henge_view *view,
-                         const struct markers *own, bool pairs_as_before) {
+                         const struct markers *own, bool pairs_as_before, bool is_full) {
     struct henge_member member;
     struct markers markers;
     bool lacks_member = false;
-    for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
+    for (uint32_t i = 0; i < view->count; i++) {
+        if ((!is_full && last_scan_covers(&transfers->last_scan, &transfers->peers, view, i)) ||
+            henge_members_at(view, i, &member) != HENGE_OK) {
+            continue;
+        }
         const struct record *record = member.record;
         struct store_peer *peer = peer_table_find(&transfers->peers, record->name_hash);
+        last_scan_set(&transfers->last_scan, view, i, peer);
         lacks_member |=
             is_expected_in_ring(transfers, &member) && (peer == NULL || !peer_is_in_a_ring(peer));
         if (member.is_self) {
@@ -437,22 +445,34 @@ static bool is_needed(const struct store_peer *peer) {
            (peer->holds.count > 0 && peer->generation != 0);
 }
 
-static void evaluate_peers(struct henge_transfers *transfers) {
+static void remove_peer(struct henge_transfers *transfers, uint32_t index) {
+    peer_table_remove(&transfers->peers, index);
+    last_scan_clear(&transfers->last_scan, &transfers->memory);
+}
+
+static void evaluate_peers(struct henge_transfers *transfers, bool is_full) {
     struct peer_table *peers = &transfers->peers;
     uint32_t known = 0, reachable = 0, out = 0;
     const struct store_peer *oldest_out = NULL;
+    const uint32_t haste = transfers->roster.haste; /* no quiet peer has more */
     bool is_covered = transfers->disk.is_covered;
     transfers->roster.has_outsiders = false;
     transfers->roster.foreign_origin = ORIGIN_NONE;
     transfers->roster.holders_missing = 0;
     transfers->roster.haste = 0;
     for (uint32_t i = peers->count; i-- > 0;) {
+        if (!is_full && !peer_table_is_busy(peers, i)) {
+            known++;
+            reachable++;
+            transfers->roster.haste = max_of(transfers->roster.haste, haste);
+            continue;
+        }
         struct store_peer *peer = peers->all[i];
         if (peer != transfers->self) {
             evaluate_peer(transfers, peer);
         }
         if (peer != transfers->self && !is_needed(peer)) {
-            peer_table_remove(peers, i);
+            remove_peer(transfers, i);
             continue;
         }
         const bool is_known = !peer->is_out && (peer_is_in_a_ring(peer) || peer->holds.count > 0);
@@ -472,9 +492,12 @@ static void evaluate_peers(struct henge_transfers *transfers) {
                 oldest_out == NULL || peer->seen_ns < oldest_out->seen_ns ? peer : oldest_out;
         }
     }
+    if (transfers->roster.haste > haste) {
+        peer_table_touch_all(peers); /* their excuses end earlier (tidiness.c) */
+    }
     peer_table_prune_holders(peers);
     if (out > OUT_MAX) {
-        peer_table_remove(peers, *map_find(&peers->by_id, oldest_out->id));
+        remove_peer(transfers, oldest_out->index);
     }
     /* With quorum writes, the node's list of owners is the only electorate. */
     transfers->roster.holders_missing = is_covered ? 0 : transfers->roster.holders_missing;
@@ -512,6 +535,8 @@ static bool may_store_more(const struct henge_transfers *transfers) {
            transfers->disk.standing != STANDING_CHECKING && !MUTANT(DRAIN_TRUSTS_ANY_FILE);
 }
 
+/* A scan is a full one if it was requested, or the view has other members. Otherwise it skips the
+ * quiet peers whose records are the same: a suspicion or a death always brings a request. */
 bool roster_scan(struct henge_transfers *transfers, const struct henge_view *view) {
     struct henge_member self;
     struct markers own;
@@ -522,8 +547,6 @@ bool roster_scan(struct henge_transfers *transfers, const struct henge_view *vie
         !debts_assume_the_worst(transfers)) {
         return false;
     }
-    transfers->roster.scans++;
-    take_self(transfers, view, &self);
     (void)read_markers(transfers, &self, &own);
     if (!find_shared_names(transfers, view)) {
         return false;
@@ -532,11 +555,18 @@ bool roster_scan(struct henge_transfers *transfers, const struct henge_view *vie
     for (uint32_t i = 0; i < own.count; i++) {
         own_stores = hash64_pair(own_stores, own.all[i].instance);
     }
-    if (!take_members(transfers, view, &own, own_stores == transfers->roster.own_stores)) {
+    const bool pairs_as_before = own_stores == transfers->roster.own_stores;
+    const bool is_full = transfers->schedule.scanned_view == 0 || !pairs_as_before ||
+                         !last_scan_has_same_members(&transfers->last_scan, view);
+    schedule_scan(&transfers->schedule); /* the scan after a failure is a full one */
+    transfers->roster.scans += is_full;
+    take_self(transfers, view, &self);
+    if ((is_full && !last_scan_resize(&transfers->last_scan, &transfers->memory, view->count)) ||
+        !take_members(transfers, view, &own, pairs_as_before, is_full)) {
         return false;
     }
     transfers->roster.own_stores = own_stores;
-    evaluate_peers(transfers);
+    evaluate_peers(transfers, is_full);
     roster_publish_majority(transfers);
     schedule_scanned(&transfers->schedule, henge_view_number(view));
     release_scanned(&transfers->release, henge_view_number(view));

@@ -40,7 +40,8 @@ bool settled_waits_for(const struct henge_transfers *transfers, const struct sto
 
 /* Returns since when every store has been confined and this one complete, or TIME_NEVER. */
 static uint64_t calm_since(const struct henge_transfers *transfers) {
-    if (!sees_majority(transfers) || transfers->roster.is_pending) {
+    if (!sees_majority(transfers) || transfers->roster.is_pending ||
+        quiet_any_lagging(transfers, settled_waits_for)) {
         return TIME_NEVER;
     }
     FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
@@ -52,6 +53,23 @@ static uint64_t calm_since(const struct henge_transfers *transfers) {
     return time_later(since_ns, transfers->rings.changed_ns);
 }
 
+static void reset_ready(struct henge_transfers *transfers, struct store_peer *peer) {
+    if (has_lasted(transfers, peer->ready.since_ns)) {
+        transfers->settling.until_ns = 0;
+    }
+    peer->ready.since_ns = TIME_NEVER;
+}
+
+/* Returns whether the peer has been ready for long enough, or else notes when it will be. */
+static bool check_ready(struct henge_transfers *transfers, const struct store_peer *peer) {
+    const uint64_t since_ns = peer->ready.since_ns;
+    if (since_ns != TIME_NEVER && !has_lasted(transfers, since_ns)) {
+        transfers->settling.until_ns =
+            time_earlier(transfers->settling.until_ns, since_ns + transfers->release.keep_ns);
+    }
+    return has_lasted(transfers, since_ns);
+}
+
 /* A confined source hands off only ranges that it owns, so a handoff affects no others. */
 static void pause_for_fetches(struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < transfers->fetches_max; i++) {
@@ -60,25 +78,24 @@ static void pause_for_fetches(struct henge_transfers *transfers) {
             struct store_peer *source = fetch_only_source(transfers, fetch);
             const bool is_owner = source != NULL && peer_is_in_a_ring(source);
             struct store_peer *paused = is_owner ? source : transfers->self;
-            paused->ready.since_ns = TIME_NEVER;
+            reset_ready(transfers, paused);
             peer_table_touch(&transfers->peers, paused);
         }
     }
 }
 
-/* Returns a hash of the members that have not been ready for long enough. Never 0. */
-static uint64_t watch_owners(struct henge_transfers *transfers) {
-    uint64_t owners = 0;
+static void watch_owners(struct henge_transfers *transfers) {
     FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
-        if (!is_ready(transfers, peer)) {
-            peer->ready.since_ns = TIME_NEVER;
-        } else if (peer->ready.since_ns == TIME_NEVER || peer->ready.lifetime != peer->lifetime) {
+        const bool is_now_ready = is_ready(transfers, peer);
+        if (!is_now_ready || peer->ready.lifetime != peer->lifetime) {
+            reset_ready(transfers, peer);
+        }
+        if (is_now_ready && peer->ready.since_ns == TIME_NEVER) {
             peer->ready.since_ns = transfers->now_ns;
+            (void)check_ready(transfers, peer);
         }
         peer->ready.lifetime = peer->lifetime;
-        owners += has_lasted(transfers, peer->ready.since_ns) ? 0 : peer->id;
     }
-    return owners | 1;
 }
 
 static bool add_if_ready(struct henge_transfers *transfers, const void *unused,
@@ -86,7 +103,7 @@ static bool add_if_ready(struct henge_transfers *transfers, const void *unused,
     const struct owners owners = owners_in(transfers, transfers->rings.of, piece);
     (void)unused;
     for (uint32_t i = 0; i < owners.count; i++) {
-        if (!has_lasted(transfers, owners.all[i]->ready.since_ns)) {
+        if (!check_ready(transfers, owners.all[i])) {
             return true;
         }
     }
@@ -98,7 +115,7 @@ static void clear_ranges(struct henge_transfers *transfers) {
         schedule_add(&transfers->schedule, CHORE_PUBLISH);
     }
     ranges_clear(&transfers->settling.ranges, &transfers->memory);
-    transfers->settling.owners = 0;
+    transfers->settling.until_ns = 0;
 }
 
 void settled_withdraw(struct henge_transfers *transfers) {
@@ -109,18 +126,16 @@ void settled_withdraw(struct henge_transfers *transfers) {
 void settled_step(struct henge_transfers *transfers) {
     struct settling *settling = &transfers->settling;
     pause_for_fetches(transfers);
-    const uint64_t ready = watch_owners(transfers);
+    watch_owners(transfers);
     settling->calm_ns = calm_since(transfers);
-    const uint64_t owners = has_lasted(transfers, settling->calm_ns) ? ready : 0;
-    if (owners == settling->owners) {
-        return;
-    }
-    clear_ranges(transfers);
-    if (owners != 0) {
+    if (!has_lasted(transfers, settling->calm_ns)) {
+        clear_ranges(transfers);
+    } else if (settling->until_ns <= transfers->now_ns) {
+        clear_ranges(transfers);
         schedule_add(&transfers->schedule, CHORE_PUBLISH);
-        /* If memory runs out, the next poll tries again. */
-        if (for_each_piece(transfers, &transfers->holdings.complete, add_if_ready, NULL)) {
-            settling->owners = owners;
+        settling->until_ns = TIME_NEVER;
+        if (!for_each_piece(transfers, &transfers->holdings.complete, add_if_ready, NULL)) {
+            settling->until_ns = 0; /* out of memory, so the next poll tries again */
         }
     }
 }

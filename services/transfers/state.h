@@ -6,6 +6,7 @@
 #include "base/parent_only.h"
 #include "core/service/service.h"
 #include "services/transfers/holdings.h"
+#include "services/transfers/last_scan.h"
 #include "services/transfers/peer_table.h"
 #include "services/transfers/release.h"
 #include "services/transfers/state_log.h"
@@ -64,7 +65,7 @@ struct debts {
 
 /* roster.c */
 struct roster {
-    uint64_t scans;
+    uint64_t scans;      /* counts the full ones */
     uint64_t own_stores; /* hash of this node's stores, on which the pairing depends */
     uint32_t absences;
     bool has_shared_names;     /* two members have had stores of the same name */
@@ -86,8 +87,16 @@ struct creation {
     uint64_t origin; /* origin.h */
     uint64_t cause;  /* a hash of that of data_not_initialized; 0: it does not hold */
     bool is_blank;   /* the disk began empty, and cannot have accepted a write since */
+    bool has_gap;    /* it has skipped rings while blank, and a reader may still use one */
     bool must_answer;
     enum henge_status answer; /* to henge_node_initialize_transfers */
+};
+
+/* standby.c */
+struct standby {
+    bool is_on;            /* the last poll ignored its input */
+    uint32_t rings_number; /* of the newest pair that the link has offered */
+    uint64_t rings_ns;     /* when the rings were last found to be changing */
 };
 
 /* inquiries.c */
@@ -146,9 +155,18 @@ struct retirement {
     uint32_t unnotified; /* the peers below this index have yet to hear that `member` is retired */
 };
 
+/* The peers of a ring, by slot (owners.c). A peer is not removed while it is in a ring. */
+struct ring_peers {
+    const struct henge_ring *ring;
+    struct store_peer **by_slot; /* NULL for an unused slot */
+    uint32_t slots;
+};
+
 /* ownership.c. The arrays are indexed by enum henge_ring_which. */
 struct rings {
     const struct henge_ring *of[2]; /* lent by the link, or those of `start` */
+    struct ring_peers peers[2];     /* of those */
+    struct ring_peers incoming[2];  /* of their successors, during a change */
     /* The saved rings or an empty one, until there are newer ones. The next ring may be NULL. */
     struct henge_ring *start[2];
     uint32_t number;         /* of the last pair that the link has lent */
@@ -161,12 +179,13 @@ struct tidiness {
     uint64_t tidy_ns; /* since when it is tidy; TIME_NEVER: it is not */
     uint64_t fetches_ns, debts_ns, outstanding_ns; /* from when the marker has to show these */
     uint64_t next_ns;                              /* the first of those times that matters */
+    uint64_t excuses_ns; /* that of the peers that were untidy at the last survey */
 };
 
 /* settled.c */
 struct settling {
     struct ranges ranges; /* those that are settled */
-    uint64_t owners;      /* a hash of the ready members on which that rests; 0: none is settled */
+    uint64_t until_ns;    /* when they have to be found again; 0: now */
     uint64_t calm_ns;     /* since when only owners pause ranges; TIME_NEVER: all are paused */
 };
 
@@ -267,8 +286,10 @@ struct henge_transfers {
     struct peer_table peers;
 
     struct debts debts;
+    struct last_scan last_scan;
     struct roster roster;
     struct creation creation;
+    struct standby standby;
     struct inquiries inquiries;
     struct fetches fetches;
     struct disk_check admission;

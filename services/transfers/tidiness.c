@@ -56,21 +56,34 @@ static uint64_t grace_end_ns(const struct henge_transfers *transfers, bool is_ex
     return is_excused ? end_ns : time_earlier(before_ns, end_ns);
 }
 
+static bool objects(const struct henge_transfers *transfers, const struct store_peer *peer) {
+    return peer != transfers->self && peer_is_paired(peer) && peer->extent == 0 &&
+           !peer_is_void(peer);
+}
+
+/* Every survey renews the excuse of an untidy peer, but that is not written to a quiet one. */
+static void update_excuse(const struct henge_transfers *transfers, struct store_peer *peer) {
+    const uint64_t before_ns = peer->was_untidy ? transfers->tidiness.excuses_ns : peer->excuses_ns;
+    peer->was_untidy = !peer->marker.is_tidy;
+    peer->excuses_ns = grace_end_ns(transfers, peer->was_untidy, before_ns);
+}
+
 static struct survey survey_of(struct henge_transfers *transfers) {
-    struct survey survey = {.excused_ns = TIME_NEVER};
+    struct survey survey = {.has_objection = quiet_any_lagging(transfers, objects),
+                            .excused_ns = TIME_NEVER};
     FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
         const bool is_owed = peer->is_up && peer_is_owed(peer);
-        peer->excuses_ns = grace_end_ns(transfers, !peer->marker.is_tidy, peer->excuses_ns);
+        update_excuse(transfers, peer);
         if (peer->source.wanted.count > 0) {
             survey.excused_ns = time_earlier(survey.excused_ns, peer->excuses_ns);
         }
-        survey.has_objection |= peer != transfers->self && peer_is_paired(peer) &&
-                                peer->extent == 0 && !peer_is_void(peer);
+        survey.has_objection |= objects(transfers, peer);
         survey.has_outstanding |= peer_is_outstanding(peer) && !MUTANT(SETTLED_IGNORES_HOLDERS);
         survey.has_debts |= is_owed;
         survey.has_hidden_debts |= is_owed && peer->marker.is_tidy;
         survey.has_old_reader |= peer->is_up && peer->marker.omits_origin;
     }
+    transfers->tidiness.excuses_ns = transfers->now_ns + grace_ns(transfers);
     for (uint32_t i = 0; i < transfers->fetches_max; i++) {
         const struct fetch *fetch = &transfers->fetches.all[i];
         if (fetch->id != 0) {

@@ -261,6 +261,7 @@ void henge_transfers_destroy(struct henge_transfers *transfers) {
     state_file_deinit(transfers);
     directory_release(transfers);
     complete_destroy(transfers);
+    last_scan_clear(&transfers->last_scan, memory);
     peer_table_deinit(&transfers->peers);
     ownership_deinit(transfers);
     fetches_deinit(transfers);

@@ -24,6 +24,7 @@
  *     disk.h           the identity and standing of this store's disk
  *     release.h        when data may be deleted, and when a drain is done
  *     peer_table.h     the members, and what each may hold
+ *     last_scan.h      which members have not changed since the last view
  *     source.h         what one peer has offered, and how much of that has been fetched
  *
  * The other files are *drivers*. Each writes only its own part of state.h, and changes the
@@ -37,6 +38,7 @@
  *     disk_counter.c   detects a disk that has gone back in time
  *     roster.c         membership changes: who is up, restarted or evicted
  *     creation.c       to which store this member belongs
+ *     standby.c        lets a founder ignore the rings while tokens are being chosen
  *     inquiries.c      finds the sources of missing ranges
  *     fetches.c        FETCH and CANCELLED events, and arrivals
  *     ballot.c         counts what the witnesses say about this member's disk
@@ -92,6 +94,11 @@ static inline uint64_t clock_advance(struct henge_transfers *transfers) {
 }
 
 /* owners.c */
+/* Adds the members of the ring to the peer table. Clear the result even after a failure. */
+bool ring_peers_find(struct henge_transfers *transfers, const struct henge_ring *ring,
+                     struct ring_peers *peers_out);
+void ring_peers_clear(struct ring_peers *peers, struct memory *memory);
+/* The ring must be one of struct rings. */
 struct store_peer *peer_in(const struct henge_transfers *transfers, const struct henge_ring *ring,
                            uint32_t slot);
 /* Adds the first `count` owners of range->first, and shortens the range to where they apply. */
@@ -115,7 +122,10 @@ static inline bool may_be_pending(const struct henge_transfers *transfers,
 }
 
 /* quiet.c */
-bool peer_is_quiet(const struct henge_transfers *transfers, const struct store_peer *peer);
+typedef bool peer_test(const struct henge_transfers *transfers, const struct store_peer *peer);
+peer_test peer_is_quiet, peer_is_lagging;
+/* Returns whether the test holds for a lagging peer that is not busy. */
+bool quiet_any_lagging(const struct henge_transfers *transfers, peer_test *test);
 /* Call this at the end of a poll. */
 void quiet_step(struct henge_transfers *transfers);
 
@@ -225,6 +235,8 @@ void creation_restore(struct henge_transfers *transfers, uint64_t origin);
 /* Call this after the state file has been loaded. */
 void creation_begin(struct henge_transfers *transfers,
                     const struct henge_transfers_options *options);
+/* A blank disk is about to move on to rings that follow a gap. */
+void creation_skip_rings(struct henge_transfers *transfers);
 /* Call this after a scan. `is_requested`: by henge_node_initialize_transfers. */
 void creation_step(struct henge_transfers *transfers, bool is_requested);
 /* Posts the condition, and answers that request. Call it once the state has been saved. */
@@ -238,6 +250,10 @@ static inline bool belongs_to_store(const struct henge_transfers *transfers) {
 static inline bool is_in_memory(const struct henge_transfers *transfers) {
     return transfers->env->config->data_dir[0] == '\0';
 }
+
+/* standby.c */
+/* Returns whether the poll may ignore this input, and leave the rings for a later one. */
+bool standby_decide(struct henge_transfers *transfers, const struct store_call *input);
 
 /* inquiries.c */
 /* Returns the peer, or NULL if it is down or has restarted since it was asked. */

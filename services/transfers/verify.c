@@ -3,6 +3,7 @@
 #include "services/transfers/verify.h"
 #include "base/assert.h"
 #include "base/range_digest.h"
+#include "core/node/views/view.h"
 #include "services/transfers/transfers_internal.h"
 
 /* The owned ranges and the digest are both updated from differences between rings. */
@@ -29,8 +30,11 @@ static void verify_peers(const struct henge_transfers *transfers) {
         in_ring[HENGE_RING_CURRENT] += peer->is_in_ring[HENGE_RING_CURRENT];
         in_ring[HENGE_RING_NEXT] += peer->is_in_ring[HENGE_RING_NEXT];
         ASSERT(peer->index == i);
-        ASSERT(peer_table_busy_from(&transfers->peers, i) == peer ||
-               peer_is_quiet(transfers, peer));
+        if (!peer_table_is_busy(&transfers->peers, i)) {
+            ASSERT(peer_is_quiet(transfers, peer));
+            ASSERT((peer_table_lagging_from(&transfers->peers, i) == peer) ==
+                   peer_is_lagging(transfers, peer));
+        }
         ASSERT(peer->holds.count == 0 || peer->is_listed_holder);
         ASSERT(peer->disk.counter == 0 || peer->disk.id != 0);
         ASSERT(peer->serial <= transfers->clock);
@@ -42,6 +46,22 @@ static void verify_peers(const struct henge_transfers *transfers) {
     ASSERT(in_ring[0] == henge_ring_members_count(transfers->rings.of[0]));
     ASSERT(in_ring[1] == henge_ring_members_count(transfers->rings.of[1]));
     ASSERT(transfers->self->holds.count == 0 && !peer_is_owed(transfers->self));
+}
+
+/* A scan may skip the quiet peers, but must miss none of their updates. */
+static void verify_scan(const struct henge_transfers *transfers) {
+    const struct henge_view *view;
+    henge_reader_begin(transfers->reader, &view);
+    for (uint32_t i = 0; view->number == transfers->schedule.scanned_view && i < view->count; i++) {
+        const struct record *record = view_member_at(view, i)->record;
+        const struct store_peer *peer = peer_table_find(&transfers->peers, record->name_hash);
+        if (peer != NULL && peer_is_quiet(transfers, peer)) {
+            ASSERT(peer->generation == record->held_generation);
+            ASSERT(peer->payload_version == record->payload_version);
+            ASSERT(peer->marker.haste <= transfers->roster.haste);
+        }
+    }
+    henge_reader_end(transfers->reader);
 }
 
 static void verify_fetches(const struct henge_transfers *transfers) {
@@ -62,6 +82,7 @@ static void verify_fetches(const struct henge_transfers *transfers) {
 static void verify_origin(const struct henge_transfers *transfers) {
     const uint64_t origin = transfers->creation.origin;
     ASSERT(!transfers->creation.is_blank || !sees_majority(transfers));
+    ASSERT(transfers->creation.is_blank || !transfers->creation.has_gap);
     ASSERT((origin != ORIGIN_NONE && !transfers->creation.is_blank) ||
            (transfers->holdings.complete.count == 0 && !fetches_are_running(transfers)));
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
@@ -114,7 +135,7 @@ static void verify_release(const struct henge_transfers *transfers) {
 }
 
 void transfers_verify(const struct henge_transfers *transfers) {
-    if (transfers->progress.was_idle) {
+    if (transfers->progress.was_idle || transfers->standby.is_on) {
         return;
     }
     holdings_verify(&transfers->holdings);
@@ -128,6 +149,7 @@ void transfers_verify(const struct henge_transfers *transfers) {
     }
     verify_ownership(transfers);
     verify_peers(transfers);
+    verify_scan(transfers);
     verify_fetches(transfers);
     verify_origin(transfers);
     verify_claims(transfers);

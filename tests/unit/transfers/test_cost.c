@@ -59,15 +59,71 @@ Test(cost, so_do_founders_with_init_members) {
     expect_one_fetch_per_range();
 }
 
-Test(cost, so_do_founders_that_have_yet_to_choose_their_tokens) {
-    for (int i = 0; i < HOSTS_MAX; i++) {
-        hosts[i].config.ring_token_choices = 0;
-    }
-    for (int i = 0; i < SERVERS; i++) { /* h0 initializes the store while it is alone */
+/* The hosts from `first` on choose their tokens. h0 initializes the store while it is alone. */
+static void start_choosers(int first) {
+    for (int i = 0; i < SERVERS; i++) {
+        hosts[i].config.ring_token_choices = i >= first ? 0 : 1;
+        hosts[i].config.publish_window_ms = 0; /* so that each choice is a ring */
         start_empty(i, i == 0 ? -1 : 0);
         stores_run(20);
     }
+}
+
+Test(cost, so_do_founders_that_have_yet_to_choose_their_tokens) {
+    start_choosers(0);
     expect_one_fetch_per_range();
+}
+
+static bool serves(int host) {
+    return henge_transfers_sees_majority(stores[host][0].transfers);
+}
+
+Test(cost, a_founder_skips_the_rings_of_the_token_choices) {
+    start_choosers(0);
+    const struct henge_transfers *transfers = stores[1][0].transfers;
+    const uint32_t first = transfers->rings.number;
+    uint32_t taken = 0;
+    for (uint32_t ticks = 0, last = first; !serves(1); ticks++, last = transfers->rings.number) {
+        cr_assert_lt(ticks, 10000);
+        stores_run(20);
+        taken += transfers->rings.number != last;
+    }
+    cr_expect_geq(transfers->rings.number - first, 5);
+    cr_expect_leq(taken, 2);
+}
+
+/* That reader could accept a write in a range that the store never knew it owned. */
+Test(cost, it_does_not_serve_while_a_reader_uses_one_of_those_rings) {
+    struct henge_reader *reader;
+    const struct henge_view *view;
+    start_choosers(0);
+    cr_assert(stores[1][0].transfers->standby.is_on);
+    cr_assert_eq(henge_reader_create(hosts[1].node, "test", &reader), HENGE_OK);
+    henge_reader_begin(reader, &view);
+    run(20 * SECOND);
+    cr_expect(serves(2));
+    cr_expect_not(serves(1));
+    henge_reader_end(reader);
+    henge_reader_destroy(reader);
+    expect_one_fetch_per_range();
+}
+
+Test(cost, founders_do_not_wait_forever_for_those_that_make_no_choice) {
+    start_choosers(2);
+    run(120 * SECOND);
+    for (int i = 0; i < SERVERS; i++) {
+        cr_expect_eq(state_of(i), HENGE_TRANSFERS_COMPLETE, "h%d", i);
+    }
+}
+
+Test(cost, a_founder_can_restart_during_the_token_choices) {
+    start_choosers(0);
+    cr_assert(stores[1][0].transfers->standby.is_on);
+    restart(1, 0);
+    run(60 * SECOND);
+    for (int i = 0; i < SERVERS; i++) {
+        cr_expect_eq(state_of(i), HENGE_TRANSFERS_COMPLETE, "h%d", i);
+    }
 }
 
 static size_t owners_seen_by(int host) {
@@ -270,4 +326,29 @@ Test(cost, a_poll_visits_only_the_members_that_need_attention) {
     start_with_disk(LAST, 0);
     run(120 * SECOND);
     cr_expect_eq(busy_peers(0), 0);
+}
+
+Test(cost, nor_those_that_only_have_to_stay_tidy_for_keep_ms) {
+    stores_options.keep_ms = 60 * SECOND;
+    for (int i = 0; i < MEMBERS; i++) {
+        start_empty(i, i == 0 ? -1 : 0);
+    }
+    run(30 * SECOND);
+    cr_expect_eq(busy_peers(0), 0);
+    cr_expect_eq(settled_share(0), 0);
+    run(60 * SECOND);
+    cr_expect_eq(settled_share(0), 1);
+}
+
+Test(cost, an_update_of_one_member_needs_no_full_scan) {
+    form(MEMBERS);
+    run(10 * SECOND);
+    const struct henge_transfers *transfers = stores[0][0].transfers;
+    const struct store_peer *peer = peer_table_find(&transfers->peers, hash64_text("h1"));
+    const uint64_t scans = transfers->roster.scans;
+    const uint32_t version = peer->payload_version;
+    cr_assert_eq(henge_node_set_metadata(hosts[1].node, "color", "blue"), HENGE_OK);
+    run(5 * SECOND);
+    cr_expect_gt(peer->payload_version, version);
+    cr_expect_eq(transfers->roster.scans, scans);
 }

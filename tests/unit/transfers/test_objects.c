@@ -100,7 +100,7 @@ Test(objects, a_busy_peer_stays_busy_when_it_takes_another_index) {
         (void)snprintf(name, sizeof(name), "n%u", i);
         const struct store_peer *peer = peer_table_get(&peers, name);
         cr_assert_eq(peer_table_busy_from(&peers, i), peer);
-        peer_table_rest(&peers, peer);
+        peer_table_rest(&peers, peer, false);
     }
     cr_expect_null(peer_table_busy_from(&peers, 0));
     const struct store_peer *last = peers.all[COUNT - 1];
