@@ -182,6 +182,7 @@ void cluster_create(const struct cluster_shape *shape) {
 }
 
 void cluster_destroy(void) {
+    henge_runtime_stop(cluster.runtime); /* or the remaining members would detect each failure */
     for (uint32_t i = 0; i <= cluster.shape.members; i++) {
         if (cluster.members[i].node != NULL) {
             cluster_stop(i);
