@@ -155,6 +155,18 @@ static void write_record(struct kept_message *kept, const struct member *member)
     kept->bytes = (uint16_t)(writer.failed ? 0 : bytes_written(&writer));
 }
 
+/* A node may miss the gossip that only raises a version (quiet_healing.h). Its record would not
+ * lift a later death, so repair then has the member send its own. */
+static const struct member *newest_of(const struct watch *watch, const struct member *member,
+                                      uint32_t subject) {
+    const struct member *own =
+        watch->hosts[subject].is_up ? sim_look(watch->sim, subject, subject) : NULL;
+    const bool is_newer = own != NULL && own->status == HENGE_ALIVE &&
+                          member_generation(own) == member_generation(member) &&
+                          own->version > member->version;
+    return is_newer ? own : member;
+}
+
 /* Of the living, as the first host that is up holds them. Returns how many messages there are now.
  */
 static uint32_t add_table(const struct watch *watch, struct semilattice *own, uint32_t host) {
@@ -162,7 +174,7 @@ static uint32_t add_table(const struct watch *watch, struct semilattice *own, ui
     for (uint32_t subject = 0; subject < watch->hosts_count; subject++) {
         const struct member *member = sim_look(watch->sim, host, subject);
         if (member != NULL && member->record != NULL && member->status < HENGE_DEAD) {
-            write_record(&own->messages[count++], member);
+            write_record(&own->messages[count++], newest_of(watch, member, subject));
         }
     }
     return count;
