@@ -236,7 +236,8 @@ bool membership_report(struct membership *membership, const struct detector_repo
         return true;
     case REPORT_CONGESTED:
         if (is_member) {
-            node_state_congested(state, slot, report->number);
+            repeat_budget_congested(node_state_budget(state, slot), state->settings.probe_period_ns,
+                                    now_ns);
         }
         return true;
     default:

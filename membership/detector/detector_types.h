@@ -75,8 +75,7 @@ enum report_kind {
      * `flag`, this node's probes fail to reach it. `slot` is that of its name or 0, and `number`
      * has the low bits of its name hash. */
     REPORT_UNEXPECTED_PING,
-    /* Answers from the zone of the peer in `slot` are late, and take `number` microseconds. */
-    REPORT_CONGESTED,
+    REPORT_CONGESTED,  /* answers from the zone of the peer in `slot` are late */
     REPORT_ANSWER_LATE /* some answer was late; at most once per period */
 };
 

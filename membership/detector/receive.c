@@ -228,13 +228,9 @@ static void receive_ack(struct detector *detector, struct incoming *incoming) {
         const bool spans_pause = ack->was_paused || own_has_just_resumed(detector);
         if (!spans_pause && congestion_acked(detector, incoming)) {
             const uint32_t slot = peers_slot(&detector->peers, incoming->peer);
-            const uint32_t budget = path_budget_index(detector, slot);
-            const struct detector_report report = {
-                .kind = REPORT_CONGESTED,
-                .slot = slot,
-                .number = detector->paths.zones[budget].delay.standing_us};
+            const struct detector_report report = {.kind = REPORT_CONGESTED, .slot = slot};
             (void)notify(detector, &report);
-            paths_congested(detector, budget);
+            paths_congested(detector, path_budget_index(detector, slot));
         }
     }
 }

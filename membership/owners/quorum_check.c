@@ -147,14 +147,8 @@ static uint64_t try_ns(const struct node_state *state) {
     return node_state_scaled_ns(state, suspicion_answer_ns(state));
 }
 
-/* A further try is futile if the queue on its way would hold it up until the check has ended. */
-static bool is_futile(const struct quorum_check *check, struct node_state *state, uint32_t slot) {
-    const uint64_t tries_left = (uint64_t)QUORUM_CHECK_TRIES - check->tries;
-    return check->tries > 0 && node_state_queue_ns(state, slot) > tries_left * try_ns(state);
-}
-
 /* Asks the awaited members that have not had the current try, and counts it once all have. Returns
- * false if a budget has held one back. */
+ * false if one of them is still to be asked because of a budget. */
 static bool continue_try(struct quorum_check *check, struct node_state *state,
                          const struct wire_claim *claim, bool is_limited) {
     const uint64_t period_ns = state->settings.probe_period_ns;
@@ -166,18 +160,17 @@ static bool continue_try(struct quorum_check *check, struct node_state *state,
             continue;
         }
         struct repeat_budget *budget = node_state_budget(state, sampled->slot);
-        if (is_limited && !repeat_budget_take(budget, 1, period_ns, state->now_ns)) {
-            is_complete = false;
-            continue;
-        }
-        if (!is_limited && is_futile(check, state, sampled->slot)) {
+        const bool is_paid =
+            is_limited || (check->tries > 0 && repeat_budget_is_congested(budget, state->now_ns));
+        if (is_paid && !repeat_budget_take(budget, 1, period_ns, state->now_ns)) {
+            is_complete &= !is_limited; /* an urgent check goes on without this retry */
             continue;
         }
         if (!ask(sample, sampled, state, claim)) {
             return true;
         }
         sampled->is_asked = true;
-        if (!is_limited) {
+        if (!is_paid) {
             repeat_budget_asked(budget, period_ns, state->now_ns);
         }
     }
@@ -221,6 +214,18 @@ static void finish(struct quorum_check *check, const struct node_state *state) {
     *check = (struct quorum_check){.result = sample, .due_ns = state->now_ns};
 }
 
+/* The answers to a delayed check add up to a majority. That may be the luck of the sample, so a
+ * second one has to confirm it, with answers that are all recent. */
+static void conclude_delayed(struct quorum_check *check, struct node_state *state) {
+    const uint64_t age_ns = state->now_ns - check->open->started_ns;
+    if (check->is_confirming && age_ns < ANSWERS_VALID_PERIODS * state->settings.probe_period_ns) {
+        finish(check, state);
+    } else {
+        quorum_check_start(check, state, check->group, QUORUM_CHECK_REPEAT);
+        check->is_confirming = true;
+    }
+}
+
 void quorum_check_step(struct quorum_check *check, struct node_state *state,
                        const struct wire_claim *claim, uint64_t watermark_ns) {
     if (check->open == NULL || check->due_ns > state->now_ns) {
@@ -231,7 +236,7 @@ void quorum_check_step(struct quorum_check *check, struct node_state *state,
         return;
     }
     if (check->is_delayed && shows_majority(check, state)) {
-        quorum_check_start(check, state, check->group, QUORUM_CHECK_WHOLE);
+        conclude_delayed(check, state);
         return;
     }
     if (check->is_screening && awaited_count(check, state) <= 1) {

@@ -14,8 +14,14 @@
  *
  * - A check that already shows a majority ends, without the members that have had too few tries.
  * - A *repeat* of a check that showed none is *delayed* until the budget allows each question.
- *   Answers that are collected over a long time prove nothing, so if they add up to a majority, an
- *   ordinary check starts instead.
+ *   Each answer pays for another question, so it runs as fast as the link allows. Answers that are
+ *   collected over a long time prove nothing, so if they add up to a majority, a new sample has to
+ *   *confirm* it within ANSWERS_VALID_PERIODS. That repeat is subject to the budget too.
+ *
+ * Only the deadline of an urgent check matters for safety, because a member that has not answered
+ * by then counts as silent, however often it was asked. So in a congested zone, where retries would
+ * crowd out the answers, only the first question is free. A retry that the budget cannot pay for is
+ * omitted, which can make the result worse, but never better or later.
  *
  * An overloaded link loses most questions or their answers, and all nodes behind it check at the
  * same time. But it is also full of other messages, and their senders cannot be on the far side of
@@ -35,6 +41,9 @@ enum {
     QUORUM_CHECK_SAMPLE = 32,
     SCREENING_SAMPLE = 6,
     SCREENING_TRIES = 3,
+    /* Time for a majority of the sample to answer a few at a time, if each round trip takes most of
+     * a period. Answers from before a partition can restore a majority for this long. */
+    ANSWERS_VALID_PERIODS = 4,
     QUORUM_CHECK_TRIES =
         6 /* at 10% packet loss, a member misses all of them once in 20,000 times */
 };
@@ -60,7 +69,7 @@ struct quorum_check {
     uint64_t due_ns;       /* of the next try; afterwards, when the quorum check ended */
     enum group group;
     uint8_t tries;
-    bool is_screening, is_repeat, is_delayed;
+    bool is_screening : 1, is_repeat : 1, is_delayed : 1, is_confirming : 1;
 };
 
 enum quorum_check_kind { QUORUM_CHECK_SCREENED, QUORUM_CHECK_WHOLE, QUORUM_CHECK_REPEAT };

@@ -80,19 +80,3 @@ void node_state_deinit(struct node_state *state) {
     tombstones_deinit(&state->tombstones);
     table_deinit(&state->table);
 }
-
-static uint32_t budget_index(struct node_state *state, uint32_t slot) {
-    return (uint32_t)(node_state_budget(state, slot) - state->budgets.of);
-}
-
-void node_state_congested(struct node_state *state, uint32_t slot, uint32_t round_trip_us) {
-    repeat_budget_congested(node_state_budget(state, slot), state->settings.probe_period_ns,
-                            state->now_ns);
-    state->queue_us[budget_index(state, slot)] = round_trip_us;
-}
-
-uint64_t node_state_queue_ns(struct node_state *state, uint32_t slot) {
-    return repeat_budget_is_congested(node_state_budget(state, slot), state->now_ns)
-               ? state->queue_us[budget_index(state, slot)] * NS_PER_US
-               : 0;
-}

@@ -130,7 +130,6 @@ struct node_state {
     /* Rate limit for notices to members that are DEAD here but alive elsewhere. */
     struct token_bucket notices;
     struct repeat_budgets budgets;
-    uint32_t queue_us[BUDGET_ZONES]; /* by budget: the round trip at the last congestion */
     struct cluster_merge last_merge;
     struct membership_counters counters;
 };
@@ -183,11 +182,6 @@ static inline uint64_t node_state_scaled_ns(const struct node_state *state, uint
 static inline bool node_state_is_in_other_zone(const struct node_state *state, uint32_t slot) {
     return member_at(state, slot)->record->zone_number != member_own(state)->record->zone_number;
 }
-
-/* The answers from this member's zone are late, and take this long. */
-void node_state_congested(struct node_state *state, uint32_t slot, uint32_t round_trip_us);
-/* That time, or 0 if the zone is not congested. */
-uint64_t node_state_queue_ns(struct node_state *state, uint32_t slot);
 
 /* The budget of this member's zone. */
 static inline struct repeat_budget *node_state_budget(struct node_state *state, uint32_t slot) {

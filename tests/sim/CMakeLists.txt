@@ -36,6 +36,8 @@ henge_sim_test(sim_thin_link_large TIER ci SANITIZED long PROGRAM henge_sim
     ARGUMENTS --scenario thin-link --nodes 90 --var HINTS=on --seeds 2 --shrink 0)
 henge_sim_test(sim_shared_link TIER ci PROGRAM henge_sim
     ARGUMENTS --scenario shared-link --seeds 2 --shrink 0)
+henge_sim_test(sim_shared_link_large TIER ci SANITIZED long PROGRAM henge_sim
+    ARGUMENTS --scenario shared-link --nodes 90 --var POLICY=storage --seed 21 --shrink 0)
 # The zone's rejoin hold ends two minutes after the fault, and its updates fill the link once more.
 henge_sim_test(sim_thin_link_rejoin TIER ci SANITIZED long PROGRAM henge_sim
     ARGUMENTS --scenario thin-link --nodes 90 --var FOR=300 --var CUT=none --var LEFT=100

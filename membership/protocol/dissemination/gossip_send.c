@@ -30,7 +30,7 @@ struct packet {
     /* The updates of GOSSIP_OWN, such as a refutation, with which it starts, and where they end. */
     uint32_t own_count;
     size_t own_bytes;
-    bool has_only_suspicions;
+    bool has_only_statuses;
 };
 
 /* The transmission limit at the current cluster size (dissemination_bound.h). */
@@ -94,8 +94,8 @@ static void collect(struct gossip *gossip, struct node_state *state, struct pack
         wire_update_put(writer, &update);
         gossip->entries[id].round = gossip->round;
         packet->ids[packet->count++] = id;
-        packet->has_only_suspicions &=
-            gossip->entries[id].class == GOSSIP_STATUS && update.liveness.status == HENGE_SUSPECT;
+        packet->has_only_statuses &=
+            gossip->entries[id].class == GOSSIP_STATUS || gossip->entries[id].class == GOSSIP_LATER;
         if (gossip->entries[id].class == GOSSIP_OWN) {
             packet->own_count = packet->count;
             packet->own_bytes = bytes_written(writer);
@@ -120,7 +120,7 @@ static void fill(struct gossip *gossip, struct node_state *state, struct packet 
     message_header_put(&writer, &header);
     bytes_put_u16(&writer, 0); /* the count, written below */
     packet->count = packet->own_count = 0;
-    packet->has_only_suspicions = true;
+    packet->has_only_statuses = true;
     size_t quota = has_class(gossip, stage, GOSSIP_PAYLOAD)
                        ? capacity - capacity * STATUS_SHARE / STATUS_OF
                        : 0;
@@ -137,13 +137,15 @@ static void fill(struct gossip *gossip, struct node_state *state, struct packet 
 }
 
 /* One copy in another zone is enough, so most can be left out while its link is congested. Within
- * this node's zone, only suspicions can, because congestion itself causes those.
- * This node's own updates never are, nor any while they may decide which side has the majority. */
+ * this node's zone, only changes of status can: congestion itself causes suspicions and their
+ * refutations, in proportion to the size of the cluster. A node that misses a refutation asks for
+ * it before it declares the member dead (challenge.h). This node's own updates are never left out,
+ * nor any while they may decide which side has the majority. */
 static bool send_to(const struct gossip *gossip, struct node_state *state, struct packet *packet,
                     uint32_t slot) {
     const struct member *member = member_at(state, slot);
     const bool is_whole =
-        (!packet->has_only_suspicions && !node_state_is_in_other_zone(state, slot)) ||
+        (!packet->has_only_statuses && !node_state_is_in_other_zone(state, slot)) ||
         packet->own_count == packet->count || gossip->is_majority_in_doubt ||
         node_state_may_repeat(state, slot, 1 + (uint32_t)packet->bytes / BUDGET_QUESTION_BYTES);
     if (!is_whole && packet->own_count == 0) {

@@ -299,3 +299,37 @@ Test(gossip, a_congested_link_does_not_make_its_members_slow) {
     cr_assert_eq(slow_reports_about((const uint32_t[]){1, 2, 3}, true), 0);
     cr_assert_eq(slow_reports_about((const uint32_t[]){1, 1, 1}, true), 2, "but one slow member");
 }
+
+/* Returns how many packets node 0 sends to forward an update about each of 20 members of its
+ * zone, which raises either the version or the weight. */
+static uint64_t packets_forwarded(bool is_congested, bool has_payload) {
+    struct cluster *cluster = cluster_create(80);
+    cluster->zone_every = 1;
+    cluster_form(cluster, 22);
+    cluster_reset_counts(cluster);
+    struct membership *membership = cluster->nodes[0].membership;
+    for (uint32_t number = 2; number < 22; number++) {
+        const uint32_t slot = cluster_slot(cluster, 0, number);
+        if (is_congested) {
+            report_about(membership, REPORT_CONGESTED, slot, 0, 0, cluster->now_ns);
+        }
+        if (has_payload) {
+            set_weight(cluster, number, 9);
+        } else {
+            const struct member *own = membership_member(cluster->nodes[number].membership, 0);
+            report_self_version(cluster->nodes[number].membership, member_generation(own),
+                                own->version + 1, cluster->now_ns);
+            cluster->nodes[number].is_dirty = true;
+        }
+        cluster_run(cluster, 250 * NS_PER_MS);
+    }
+    const uint64_t packets = cluster->nodes[0].packets_by_type[MESSAGE_GOSSIP];
+    cluster_destroy(cluster);
+    return packets;
+}
+
+Test(gossip, within_a_congested_zone_refutations_need_the_budget_but_payloads_do_not) {
+    cr_assert_gt(packets_forwarded(false, false), 100);
+    cr_assert_leq(packets_forwarded(true, false), BUDGET_WINDOW + 5);
+    cr_assert_gt(packets_forwarded(true, true), 100);
+}

@@ -431,19 +431,34 @@ Test(own_side, congestion_does_not_delay_the_check_after_new_evidence) {
     cr_assert_eq(current_side(), SIDE_MINORITY);
 }
 
-Test(own_side, a_check_omits_the_tries_that_a_queue_would_delay_beyond_its_end) {
+Test(own_side, retries_to_a_congested_zone_need_the_budget_but_the_result_does_not) {
     form(21);
     for_each(1, 20, silence);
-    const struct detector_report report = {
-        .kind = REPORT_CONGESTED, .slot = slot_of(1), .number = 1200000};
-    (void)membership_report(node, &report, self->now_ns);
     fail_probe();
     for (uint32_t ms = 0; ms < SCREENING_MS + CHECK_MS; ms += 50) {
-        (void)membership_report(node, &report, self->now_ns);
+        congest();
         run(50);
     }
     cr_assert_eq(current_side(), SIDE_MINORITY);
-    cr_assert_eq(queries(), 2 * (SCREENING_SAMPLE + 20));
+    cr_assert_geq(queries(), SCREENING_SAMPLE + 20);
+    cr_assert_leq(queries(), SCREENING_SAMPLE + 20 + BUDGET_WINDOW);
+}
+
+Test(own_side, a_majority_is_regained_across_a_congested_link_without_a_burst) {
+    lose_majority_of_21();
+    for (uint32_t i = 1; i <= 20; i++) {
+        peers[i].is_silent = false;
+    }
+    uint32_t asked = 0;
+    for (int i = 0; i < 100 && !membership_has_majority(node); i++) {
+        clear_sent();
+        congest();
+        run(100);
+        cr_assert_lt(queries(), 10, "after %d ms", 100 * i);
+        asked += queries();
+    }
+    cr_assert(membership_has_majority(node));
+    cr_assert_geq(asked, 2 * 10, "a majority of two samples");
 }
 
 static void report_late_answer(void) {
