@@ -75,9 +75,9 @@ bool ring_fields_changed(const struct member_change *change, struct record *reco
 /* `record` is the member's record after the change. */
 void live_sums_member_changed(struct live_sums *sums, const struct member_change *change,
                               struct record *record);
-/* Asserts that the sums match the table. O(members). */
 /* Returns what the change adds to the sum of the ring hashes of the other live members. */
 uint64_t live_hashes_change(const struct member_change *change, struct record *record);
+/* Asserts that the sums match the table. O(members). */
 void live_sums_verify(const struct live_sums *sums, const struct table *table);
 
 #endif

@@ -86,11 +86,11 @@ static inline bool ring_set_is_torn(const struct ring_set *set) {
     return set->state == RINGS_TORN || set->state == RINGS_TORN_AND_REFUSED;
 }
 
-/* Asserts that the rings match the identity and, unless the set is torn, each other. */
 /* Identifies the live members for the budget of ring_cache.h, in constant time. It ignores their
  * metadata, on which the nodes of a store seldom agree while its ring changes. */
 uint64_t ring_set_members_fingerprint(const struct ring_set *set, const struct table *table);
 
+/* Asserts that the rings match the identity and, unless the set is torn, each other. */
 void ring_set_verify(const struct ring_set *set);
 
 #endif

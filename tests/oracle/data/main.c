@@ -98,18 +98,27 @@ static bool enable_mutant(const char *text) {
 }
 #endif
 
-static const struct option known[] = {
-    {"seed", required_argument, NULL, 's'},   {"seeds", required_argument, NULL, 'n'},
-    {"stop", no_argument, NULL, 'x'},         {"verbose", no_argument, NULL, 'v'},
-    {"key", required_argument, NULL, 'k'},    {"debug", no_argument, NULL, 'd'},
-    {"mutant", required_argument, NULL, 'm'}, {"managed", no_argument, NULL, 't'},
-    {"replica", no_argument, NULL, 'r'},      {"directed", required_argument, NULL, 'e'},
-    {"only", required_argument, NULL, 'o'},   {"partitions", no_argument, NULL, 'p'},
-    {"leases", no_argument, NULL, 'l'},       {"damage", no_argument, NULL, 'g'},
-    {"older", required_argument, NULL, 'u'},  {"postpone", no_argument, NULL, 'w'},
-    {"policy", required_argument, NULL, 'y'}, {"quorum", required_argument, NULL, 'q'},
-    {"careless", no_argument, NULL, 'c'},     {"long-keep", no_argument, NULL, 'K'},
-    {NULL, 0, NULL, 0}};
+static const struct option known[] = {{"seed", required_argument, NULL, 's'},
+                                      {"seeds", required_argument, NULL, 'n'},
+                                      {"stop", no_argument, NULL, 'x'},
+                                      {"verbose", no_argument, NULL, 'v'},
+                                      {"key", required_argument, NULL, 'k'},
+                                      {"debug", no_argument, NULL, 'd'},
+                                      {"mutant", required_argument, NULL, 'm'},
+                                      {"managed", no_argument, NULL, 't'},
+                                      {"replica", no_argument, NULL, 'r'},
+                                      {"directed", required_argument, NULL, 'e'},
+                                      {"only", required_argument, NULL, 'o'},
+                                      {"partitions", no_argument, NULL, 'p'},
+                                      {"leases", no_argument, NULL, 'l'},
+                                      {"damage", no_argument, NULL, 'g'},
+                                      {"older", required_argument, NULL, 'u'},
+                                      {"postpone", no_argument, NULL, 'w'},
+                                      {"policy", required_argument, NULL, 'y'},
+                                      {"quorum", required_argument, NULL, 'q'},
+                                      {"careless", no_argument, NULL, 'c'},
+                                      {"long-keep", no_argument, NULL, 'K'},
+                                      {NULL, 0, NULL, 0}};
 
 /* The options of gossip mode. */
 static bool parse_gossip_option(int option, struct text *mode) {
