@@ -168,7 +168,7 @@ enum mutant {
     MUTANT_JOINER_REMOVED_IN_OUTAGE,
     MUTANT_RETIRED_MEMBER_VOTES,
     MUTANT_VOTE_RELEASED_UNASKED,
-    /* The coordinator of a managed topology (services/topology/coordinator). */
+    /* The coordinator of a managed topology (replication/lib/topology/coordinator). */
     MUTANT_RESTART_KEEPS_TOKEN,
     MUTANT_EMPTY_DISK_UNRECORDED,
     MUTANT_NEW_DISK_UNFENCED,
@@ -182,7 +182,7 @@ enum mutant {
     MUTANT_FAULTS_IGNORED,
     MUTANT_NO_CHECKPOINTS,
     MUTANT_CONVERSION_UNCHECKED,
-    /* A member's rules under a managed topology (services/topology). */
+    /* A member's rules under a managed topology (replication/lib/topology). */
     MUTANT_ANSWERS_BEFORE_SYNC,
     MUTANT_NO_GRACE_PERIOD,
     MUTANT_TOO_FEW_SOURCES,
@@ -199,7 +199,7 @@ enum mutant {
     MUTANT_DOWN_OWNERS_NOT_COUNTED,
     MUTANT_EMPTY_DISK_VOTES,
     MUTANT_RETURN_KEEPS_TOKEN,
-    /* The replica layer (services/replica). */
+    /* The replica layer (replication/lib/replica). */
     MUTANT_WRITE_NOT_HELD,
     MUTANT_FAILURE_SPARES_UNSYNCED,
     MUTANT_ANSWERS_UNSYNCED,

@@ -208,7 +208,7 @@ if(BENCH_RAFT_FOUND) # for store/run, after tools/setup --peers
 endif()
 if(TARGET example_rocks) # for store/bare and store/preload.py
     add_executable(bench_rocks rocks/bare.c rocks/bulk.c rocks/main.c
-        ../servers/rocks/database.c ../servers/rocks/logs.c)
+        ../replication/servers/rocks/database.c ../replication/servers/rocks/logs.c)
     target_link_libraries(bench_rocks PRIVATE base server_frontend PkgConfig::ROCKSDB Threads::Threads)
     if(TARGET henge_jemalloc) # like rocks
         target_link_libraries(bench_rocks PRIVATE PkgConfig::JEMALLOC)

@@ -1,6 +1,6 @@
 # The scripts and sample files that the manual tells an operator to run or copy. docs/building.md lists them.
 set(packaging ${PROJECT_SOURCE_DIR}/packaging)
-set(kv ${PROJECT_SOURCE_DIR}/examples/kv)
+set(kv ${PROJECT_SOURCE_DIR}/replication/examples/kv)
 set(deploy ${kv}/deploy)
 
 # Writes `input` to `output`, with every `old` replaced by `new`.

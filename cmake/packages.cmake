@@ -6,7 +6,7 @@
 #     libhenge-dev   headers, static libraries, henge.pc, the CMake package
 #     henge          henged as a service, henge, henge-http, henge-migrate, manual pages
 #     henge-bench    the simulator and the benchmarks
-#     henge-kv, henge-rocks   the programs in servers/, if they are built
+#     henge-kv, henge-rocks   the programs in replication/servers/, if they are built
 set(packaging ${PROJECT_SOURCE_DIR}/packaging)
 
 # Files of the service. EXCLUDE_FROM_ALL: `cmake --install` alone leaves /etc as it is.

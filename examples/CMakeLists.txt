@@ -19,11 +19,6 @@ if(TARGET henge_static)
 
     henge_example_test(example_network_check TIER quick PROGRAM example_network ARGUMENTS --check)
 
-    if(HENGE_PROGRAMS AND TARGET PkgConfig::LMDB) # tested by tests/integration/replica_example.py
-        add_executable(example_replica replica.c)
-        target_link_libraries(example_replica PRIVATE henge_admin_shared PkgConfig::LMDB)
-    endif()
-
     pkg_check_modules(MICROHTTPD IMPORTED_TARGET libmicrohttpd)
     if(TARGET example_replica AND MICROHTTPD_FOUND) # tested by tests/integration/quorum
         add_executable(example_quorum
@@ -37,7 +32,7 @@ endif()
 
 # The guides start from these examples.
 if(HENGE_INSTALL)
-    install(FILES cluster.c embed.c embed.cpp loop.c network.c ping.c plan.c replica.c replica.cpp
+    install(FILES cluster.c embed.c embed.cpp loop.c network.c ping.c plan.c
         prefork.c sessions.c simulate.c watch.c workers.c
         DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development)
     install(DIRECTORY quorum DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development

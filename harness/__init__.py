@@ -9,7 +9,7 @@
     resp, web        a Redis client and an HTTP client
     daemons          henged and the henge command
     etcd             an etcd cluster, optionally with TLS
-    kv               servers/kv or servers/rocks on loopback
+    kv               kv or rocks on loopback
     bridged          the same with one namespace per member, for network faults
     redis_servers    Redis or Valkey, for comparisons
     linearizability  checks a history of key-value operations

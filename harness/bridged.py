@@ -176,7 +176,7 @@ class BridgedCluster:
 
     @classmethod
     def of_build(cls, build: object, size: int) -> "BridgedCluster":
-        """Runs servers/kv and the tools of a build directory."""
+        """Runs kv and the tools of a build directory."""
         return cls([engine(f"{build}/examples/example_kv")], size, f"{build}/tools")
 
     def environment(self, process: Process) -> dict[str, str]:

@@ -1,4 +1,4 @@
-"""Processes of servers/kv or servers/rocks on loopback, and a load for them."""
+"""Processes of kv or rocks on loopback, and a load for them."""
 import os
 import select
 import shutil

@@ -40,7 +40,7 @@ if(TARGET henge_static)
 
     # static/henged needs no shared library. It takes the objects, as their targets would bring some.
     # It cannot load libcurl, so it has only the file store.
-    add_executable(henged_static EXCLUDE_FROM_ALL ${HENGE_OBJECTS} ../services/stores/network/store_open.c)
+    add_executable(henged_static EXCLUDE_FROM_ALL ${HENGE_OBJECTS} ../replication/lib/stores/network/store_open.c)
     target_include_directories(henged_static PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
     foreach(part henged henged_settings daemon_loader daemon_service ${HENGE_ADMIN_PARTS})
         target_sources(henged_static PRIVATE # the library has parent_only.c too

@@ -173,8 +173,8 @@ const char *topology_describe_transfer(const json_t *change, char text_out[NOTES
 
 #define FAILED_OVER "; {its|their} primaries moved"
 
-/* The topics of draft_note in services/topology/coordinator. In a text, % stands for the names, and
- * {a|b} for a singular and its plural. */
+/* The topics of draft_note in replication/lib/topology/coordinator. In a text, % stands for the
+ * names, and {a|b} for a singular and its plural. */
 static const struct phrase {
     const char *topic, *text;
     const char *for_owners; /* follows if one of the members owns ranges */

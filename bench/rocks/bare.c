@@ -1,4 +1,5 @@
-/* bench/rocks/bare.c - what RocksDB itself needs for the reads and writes of servers/rocks.
+/* bench/rocks/bare.c - what RocksDB itself needs for the reads and writes of
+ * replication/servers/rocks.
  *
  * A write stores the same entries as rocks does, in the same order, but without looking up the old
  * version. A read is one blocking lookup, whose value is checked like that of a client. */

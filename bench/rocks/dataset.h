@@ -1,4 +1,5 @@
-/* bench/rocks/dataset.h - the records of the store benchmarks, in a database of servers/rocks.
+/* bench/rocks/dataset.h - the records of the store benchmarks, in a database of
+ * replication/servers/rocks.
  *
  *   main.c   the command line
  *   bulk.c   creates a database from sorted tables
@@ -9,8 +10,8 @@
 #define BENCH_ROCKS_DATASET_H
 
 #include "bench/store/records.h"
-#include "servers/rocks/database.h"
-#include "servers/rocks/format.h"
+#include "replication/servers/rocks/database.h"
+#include "replication/servers/rocks/format.h"
 
 struct dataset {
     struct database database;

@@ -2,8 +2,8 @@
 #include "bench/rocks/dataset.h"
 
 #include "base/clock.h"
-#include "servers/frontend/routing/routing.h"
-#include "servers/frontend/support/allocator.h"
+#include "replication/servers/frontend/routing/routing.h"
+#include "replication/servers/frontend/support/allocator.h"
 
 #include <inttypes.h>
 #include <stdio.h>

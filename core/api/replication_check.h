@@ -3,7 +3,8 @@
  *
  * The runtime is otherwise the same in both builds. It follows a managed topology by itself, which
  * is all that HENGE_FEATURE_TOPOLOGY, _PARTITIONS and _EXPIRY claim, so both advertise them. Taking
- * part in a topology is advertised separately, by the report that services/topology publishes. */
+ * part in a topology is advertised separately, by the report that replication/lib/topology
+ * publishes. */
 #ifndef CORE_API_REPLICATION_CHECK_H
 #define CORE_API_REPLICATION_CHECK_H
 

@@ -21,7 +21,7 @@ enum link_symptom {
     SYMPTOM_NO_CONNECT, /* even if established connections work */
     SYMPTOM_NO_REPLIES, /* TCP acknowledges pings, but no input arrives */
     /* With these, requests still get answers. */
-    SYMPTOM_LAG,   /* they come much later than from others (services/replica/requests/lag.c) */
+    SYMPTOM_LAG, /* they come much later than from others (replication/lib/replica/requests/lag.c) */
     SYMPTOM_LOSSY, /* connections stall and recover; this does not affect the state */
     /* It is presumed to fail, because its zones have lost each other (core/record/zone_links.h). */
     SYMPTOM_PARTITIONED,

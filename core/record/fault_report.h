@@ -33,7 +33,7 @@ enum fault_flag {
     FAULT_DAMAGED = 1 << 15,       /* its storage has damaged ranges that are not restored yet */
     FAULT_WAS_DAMAGED = 1 << 16,   /* its storage has recently reported damage */
     FAULT_UNRECOVERABLE = 1 << 17, /* no owner has an intact copy of some of those ranges */
-    /* The levels of services/replica/space/space.h. Each implies those before it. */
+    /* The levels of replication/lib/replica/space/space.h. Each implies those before it. */
     FAULT_SPACE_LOW = 1 << 18,
     FAULT_SPACE_SHORT = 1 << 19,
     FAULT_SPACE_FULL = 1 << 20,

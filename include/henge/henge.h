@@ -9,7 +9,7 @@
  *                        disagree during a change or a partition.
  *                        reader.h, routing.h; examples/embed.c
  *   A replicated store   Linearizable operations on your storage engine, with etcd or Kubernetes.
- *                        server.h, storage.h, replica.h; examples/replica.c
+ *                        server.h, storage.h, replica.h; replication/examples/replica.c
  *
  * Who owns a key. Obtain a view (reader.h), and use one lookup for reads and one for writes
  * (routing.h). A single lookup takes the key's henge_ring_hash, and a batch takes the keys.

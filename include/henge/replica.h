@@ -3,7 +3,7 @@
  * The engine supplies local storage (henge/storage.h). This layer does the rest: it forwards each
  * operation to the key's primary, replicates it to a quorum, retries it through failovers, moves
  * data when the topology changes, repairs replicas and collects tombstones.
- * docs/replication/README.md is the guide, and examples/replica.c is a complete store.
+ * docs/replication/README.md is the guide, and replication/examples/replica.c is a complete store.
  *
  * Each member has one replica, with one shard per worker thread. henge/server.h creates both. In an
  * engine that has its own threads, a worker runs this whenever its shard's descriptor is readable,

@@ -8,7 +8,7 @@ RUN tools/setup
 COPY . .
 RUN cmake --preset release -DHENGE_TESTS=OFF -DHENGE_LTO=OFF "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O2 -DNDEBUG" && \
     cmake --build build/release --target henged henge henge_http
-# examples/kv/deploy/Dockerfile is the same up to here, so that the images share these layers.
+# replication/examples/kv/deploy/Dockerfile is the same up to here, so that the images share these layers.
 RUN install -s -D -t /programs build/release/tools/henged build/release/tools/henge \
         build/release/tools/henge-http
 

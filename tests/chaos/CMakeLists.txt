@@ -5,7 +5,7 @@ if(TARGET mutant_protocol)
     list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/tools/)
     list(REMOVE_ITEM links henge_static henge_stores_static)
     add_executable(henged_mutant EXCLUDE_FROM_ALL mutant.c ${sources}
-        ${PROJECT_SOURCE_DIR}/services/stores/network/store_open.c) # without the network stores
+        ${PROJECT_SOURCE_DIR}/replication/lib/stores/network/store_open.c) # without the network stores
     henge_tool_settings(henged_mutant)
     target_link_libraries(henged_mutant PRIVATE ${links} mutant_protocol messenger connections
         topology stores)

@@ -5,7 +5,7 @@
 check=$top/tools/dev/checks/cycles
 mkdir -p "$scratch/tree"
 cd "$scratch/tree"
-mkdir -p base core services ring membership io admin tools servers bench
+mkdir -p base core services ring membership io admin tools replication/servers bench
 
 expect 1 "no source file found" "$check" "$scratch/tree"
 echo '#include "ring/b.h"' >ring/a.h
@@ -18,10 +18,10 @@ echo '#include "ring/a.h"' >ring/b.c
 expect 1 "files include each other: ring/a -> ring/b -> ring/a" "$check" "$scratch/tree"
 rm ring/b.c
 
-echo '#include "servers/g.h"' >servers/f.c
-echo '#include "servers/f.h"' >servers/g.c
-expect 1 "files include each other: servers/f -> servers/g -> servers/f" "$check" "$scratch/tree"
-rm servers/[fg].c
+echo '#include "replication/servers/g.h"' >replication/servers/f.c
+echo '#include "replication/servers/f.h"' >replication/servers/g.c
+expect 1 "files include each other: replication/servers/f -> replication/servers/g -> replication/servers/f" "$check" "$scratch/tree"
+rm replication/servers/[fg].c
 
 echo '#include "io/e.h"' >ring/d.h
 echo '#include "ring/b.h"' >io/e.h

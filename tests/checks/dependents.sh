@@ -50,7 +50,7 @@ END
         expect 0 "is owned by embedded" build/with_static
     done
     expect 0 "$PWD/build/_deps/henge-build/libhenge.so.0" ldd build/with_henge
-    expect 1 "" grep -e -Werror -e 'henge-src/\(tools\|tests\|bench\|servers\|examples\)/' build/compile_commands.json
+    expect 1 "" grep -e -Werror -e 'henge-src/\(tools\|tests\|bench\|replication/servers\|examples\)/' build/compile_commands.json
     expect 1 "" grep -i -e ^jansson -e ^jemalloc -e ^criterion build/CMakeCache.txt
     expect 0 "Total Tests: 0" ctest --test-dir build -N
     expect 0 "" cmake --install build --prefix prefix
@@ -113,7 +113,7 @@ with_cargo() {
 
     rm -r target
     expect 0 'cart:9 belongs to ["a", "b"]' cargo run --features henge/no-replication
-    expect 1 "" grep services/replica/ target/debug/build/henge-*/out/build/compile_commands.json
+    expect 1 "" grep replication/lib/replica/ target/debug/build/henge-*/out/build/compile_commands.json
 }
 
 with_cargo_replica() {

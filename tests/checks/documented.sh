@@ -7,7 +7,7 @@ prefix=$1
 libdir=$(dirname "$(find "$prefix" -name libhenge.so)")
 export PATH=$prefix/bin:$PATH LD_LIBRARY_PATH=$libdir PKG_CONFIG_PATH=$libdir/pkgconfig
 pages=("$top/README.md" "$top"/docs/{,operating/,benchmarking/,replication/,internals/}*.md
-    "$top"/servers/*/README.md "$top"/bindings/*/README.md)
+    "$top"/replication/servers/*/README.md "$top"/bindings/*/README.md)
 cd "$scratch" || exit 1
 
 # Each command that the manual quotes, and each benchmark that the program lists. protocol.md
@@ -23,7 +23,7 @@ done <commands
 expect 0 "sessions" henge bench sessions --members 10
 
 # Each installed file that the manual names, and each file that the deployment guide links to.
-deploy=$top/examples/kv/deploy/README.md
+deploy=$top/replication/examples/kv/deploy/README.md
 while read -r path; do
     [ -e "$prefix/$path" ] || [[ $path == *rocks* && ! -e $prefix/bin/henge-rocks ]] || fail "$path is not installed"
 done < <(grep -ohE '\b(bin|share)/henge[A-Za-z0-9_./-]*[a-z]' "${pages[@]}" "$deploy"

@@ -12,7 +12,7 @@ expect 1 "layers: target ring must not link membership" cmake --preset debug
 
 # The other sources would only slow down each run.
 find . -name '*.c' ! -path ./ring/lookup.c -delete
-find admin bench examples servers services/replica tests tools -name '*.h' -delete
+find admin bench examples replication/servers replication/lib/replica tests tools -name '*.h' -delete
 
 # refused FILE INCLUDE-LINE RULE
 refused() {
@@ -31,7 +31,7 @@ refused base/planted.c '#include "tests/support/planted.h"' "include lines start
 refused io/planted.c '#include "core/queues/control.h"' "io must not include runtime"
 refused core/runtime/planted.c '#include "services/sessions/owners.h"' "runtime must not include sessions"
 refused tools/planted.c '#include "base/bytes.h"' "program must not include base"
-refused servers/kv/planted.c '#include "ring/ring.h"' "server must not include ring"
+refused replication/servers/kv/planted.c '#include "ring/ring.h"' "server must not include ring"
 refused examples/planted.c '#include "ring/ring.h"' "example must not include ring"
 refused tests/unit/ring/planted.c '#include "io/crypto/seal.h"' "tests of ring must not include io"
 refused tests/unit/tools/planted.c '#include "ring/ring.h"' "tests of tools must not include ring"
@@ -55,11 +55,11 @@ refused core/node/planted.c '#include <pthread.h>' "node is a calculation"
 refused membership/planted.c 'static int now(void) { return (int)clock_monotonic_ns(); }' \
     "membership is a calculation"
 refused ring/planted.c 'static void *cell(void) { return malloc(8); }' "ring is a calculation"
-touch services/replica/planted.h
-refused services/replica/rules/planted.c '#include "services/replica/planted.h"' "a rule must not depend on the shard"
-refused services/replica/rules/planted.c 'struct henge_shard;' "a rule must not use the shard"
+touch replication/lib/replica/planted.h
+refused replication/lib/replica/rules/planted.c '#include "replication/lib/replica/planted.h"' "a rule must not depend on the shard"
+refused replication/lib/replica/rules/planted.c 'struct henge_shard;' "a rule must not use the shard"
 for header in runtime/runtime_internal runtime/registry node/gossip_node; do
-    refused services/topology/planted.c "#include \"core/$header.h\"" "a service uses the interface"
+    refused replication/lib/topology/planted.c "#include \"core/$header.h\"" "a service uses the interface"
 done
 # The internals leak through a header of the interface, and through one that it includes indirectly.
 for header in core/roles/store_link.h core/evidence/link_table.h; do

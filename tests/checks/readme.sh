@@ -17,7 +17,7 @@ untested=$(awk '/^```sh$/ { on = 1; next } /^```$/ { on = 0 } on' README.md | gr
     fail "no test runs these commands of the README: $untested"
 
 # Paths in backquotes or behind ./ in the README and the docs.
-for path in $(grep -ohE '(\./|`)(admin|tools|docs|servers|examples|tests|cmake|base|core|services|io|ring|membership|bench|include)/[A-Za-z0-9_./*-]*' \
+for path in $(grep -ohE '(\./|`)(admin|tools|docs|replication|examples|tests|cmake|base|core|services|io|ring|membership|bench|include)/[A-Za-z0-9_./*-]*' \
     "${pages[@]}" | sed -e 's/^`//' -e 's|^\./||' -e 's|[./]*$||' | sort -u); do
     compgen -G "$path" >/dev/null || fail "README or docs name $path, which is not there"
 done

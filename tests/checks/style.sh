@@ -6,7 +6,7 @@ if ! command -v clang-format >/dev/null; then
     echo "skipped: needs the program clang-format" >&2
     exit 77
 fi
-for folder in include/henge base core services ring membership io admin tools servers examples bench tests; do
+for folder in include/henge base core services ring membership io admin tools replication examples bench tests; do
     mkdir -p "$scratch/tree/$folder"
 done
 cp "$top/.clang-format" "$scratch/tree/"

@@ -29,7 +29,7 @@ expect 1 "libhenge-admin needs the managed topology" \
 expect 0 "building only libhenge" cmake -S "$top" -B build -G Ninja -DHENGE_REPLICATION=OFF \
     -DCMAKE_INSTALL_LIBDIR=lib -DCMAKE_C_FLAGS="-Wall -Wextra -Wconversion -Werror"
 expect 1 "" grep -iE '^[a-z_]*(jansson|curl|criterion)' build/CMakeCache.txt
-expect 1 "" grep -E '"file".*/services/(stores|topology|simulation|replica)/' build/compile_commands.json
+expect 1 "" grep -E '"file".*/(replication/lib|services/simulation)/' build/compile_commands.json
 expect 0 "" cmake --build build --parallel 2
 expect 0 "" cmake --install build --prefix prefix
 expect 1 "" grep -r henge-stores prefix/lib/pkgconfig prefix/lib/cmake

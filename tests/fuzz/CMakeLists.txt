@@ -19,7 +19,7 @@ target_link_options(fuzz_hosts INTERFACE LINKER:--wrap=pool_sizes_of,--undefined
 
 # henged without its main function and its worker thread.
 add_library(fuzz_daemon STATIC daemon.c
-    ${PROJECT_SOURCE_DIR}/services/stores/network/store_open.c # without the network stores
+    ${PROJECT_SOURCE_DIR}/replication/lib/stores/network/store_open.c # without the network stores
     "$<FILTER:$<TARGET_OBJECTS:admin_core>,EXCLUDE,/worker\\.c>")
 henge_tool_settings(fuzz_daemon)
 target_link_libraries(fuzz_daemon PRIVATE admin_requests henged_settings daemon_loader admin_settings

@@ -48,7 +48,7 @@ target_compile_definitions(test_simulate PRIVATE SIMULATE="$<TARGET_FILE:example
 add_dependencies(test_simulate example_simulate)
 henge_daemon_test(test_kv TIER ci SANITIZED long)
 henge_kv_variant(kv_hurried kv_hurried.c clock_gettime henge_replica_create henge_transfers_create)
-target_compile_definitions(test_kv PRIVATE KV_RUN="${PROJECT_SOURCE_DIR}/examples/kv/run"
+target_compile_definitions(test_kv PRIVATE KV_RUN="${PROJECT_SOURCE_DIR}/replication/examples/kv/run"
     KV_PROGRAM="$<TARGET_FILE:example_kv>" KV_HURRIED_PROGRAM="$<TARGET_FILE:kv_hurried>")
 add_dependencies(test_kv example_kv kv_hurried)
 henge_kv_variant(kv_losing kv_losing.c store_put)
@@ -163,7 +163,7 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_integration_test(page_benchmarking TIER long TIMEOUT 900
         SCRIPT page.py ARGUMENTS docs/benchmarking/README.md)
     henge_needs_installed_tree(page_benchmarking)
-    henge_integration_test(page_migration TIER ci SCRIPT page.py ARGUMENTS servers/kv/migration.md)
+    henge_integration_test(page_migration TIER ci SCRIPT page.py ARGUMENTS replication/servers/kv/migration.md)
     henge_integration_test(man_pages TIER ci SCRIPT man_pages.sh)
     henge_needs_installed_tree(readme page_simulator page_migration man_pages)
     add_executable(open_only_program open_only.c)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""admin.py APPLICATION KV: henge/admin.h, in admin_application.c and in servers/kv.
+"""admin.py APPLICATION KV: henge/admin.h, in admin_application.c and in kv.
 
 Instead of measuring delays, the tests check that the application makes progress while a callback or
 a client is still stuck.
@@ -24,7 +24,7 @@ from harness.process import Process, henge_variables  # noqa: E402
 from harness.waiting import PATIENCE_S, until  # noqa: E402
 
 APPLICATION, KV = map(os.path.abspath, sys.argv[1:3])
-MANIFEST = (ROOT / "examples/kv/deploy/kubernetes.yaml").read_text()
+MANIFEST = (ROOT / "replication/examples/kv/deploy/kubernetes.yaml").read_text()
 PROBE = re.search(r'readinessProbe:\s+httpGet: {path: "(.*?)"', MANIFEST)[1]
 ORDERED_PROBE = "/readyz?exclude=not_joined"
 

@@ -1,6 +1,6 @@
-/* tests/integration/kv_hurried.c - servers/kv in a hurry: its time of day passes a thousand times
- * faster, and is the same in all processes. Under a managed topology, tombstones last 2 s, and in
- * gossip mode a range is settled after 1 s. */
+/* tests/integration/kv_hurried.c - replication/servers/kv in a hurry: its time of day passes a
+ * thousand times faster, and is the same in all processes. Under a managed topology, tombstones
+ * last 2 s, and in gossip mode a range is settled after 1 s. */
 #include "henge/replica.h"
 #include "henge/transfers.h"
 #include <stdint.h>

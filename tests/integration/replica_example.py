@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs examples/replica.c as its comment describes: three processes, a crash, a restart, a
+"""Runs replication/examples/replica.c as its comment describes: three processes, a crash, a restart, a
 graceful stop, and the operator's commands.
 
 Usage: replica_example.py EXAMPLE"""

@@ -1,7 +1,7 @@
 /* server.cpp DIRECTORY [--declared] - henge/server.hpp, with three members in one process and the
- * storage of examples/replica.cpp. */
+ * storage of replication/examples/replica.cpp. */
 #define main example_main
-#include "examples/replica.cpp" /* NOLINT(bugprone-suspicious-include) */
+#include "replication/examples/replica.cpp" /* NOLINT(bugprone-suspicious-include) */
 #undef main
 
 #include <atomic>
@@ -11,7 +11,7 @@
 #include <thread>
 
 extern "C" {
-#include "services/replica/storage/call_handler.h"
+#include "replication/lib/replica/storage/call_handler.h"
 }
 
 #define REQUIRE(condition)                                                                         \

@@ -1,5 +1,5 @@
-/* tests/integration/test_kv.c - servers/kv as its users see it: three processes of
- * examples/kv/run, asked over the Redis protocol. */
+/* tests/integration/test_kv.c - replication/servers/kv as its users see it: three processes of
+ * replication/examples/kv/run, asked over the Redis protocol. */
 #include "tests/integration/remove_tree.h"
 
 #include <arpa/inet.h>

@@ -1,4 +1,5 @@
-/* tests/integration/test_kv_chaos.c - no write that servers/kv has acknowledged is lost.
+/* tests/integration/test_kv_chaos.c - no write that replication/servers/kv has acknowledged is
+ * lost.
  *
  * Four processes keep three copies of each key. Clients write, delete and read through all of them
  * and note what was acknowledged. Meanwhile one process at a time is killed and started again

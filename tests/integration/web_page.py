@@ -4,7 +4,7 @@
     web_page.py [--crowd PROGRAM | --kv PROGRAM] [DIRECTORY]
 
 With --crowd (crowd.c) the cluster has 1000 members. With a directory it also saves pictures there: wide,
-on a phone, dark. With --kv (servers/kv) it instead watches a storage cluster through a failure and a join,
+on a phone, dark. With --kv (kv) it instead watches a storage cluster through a failure and a join,
 and then a made-up one of 1000 members.
 
 Exit codes: 0 passed, 1 failed, 77 there is no chromedriver.

@@ -1,4 +1,4 @@
-# Linearizability of servers/kv and servers/rocks under faults. CI runs one short seed; see run.py
+# Linearizability of replication/servers/kv and replication/servers/rocks under faults. CI runs one short seed; see run.py
 # for longer runs.
 henge_check_test(check_linearizability_checker TIER ci SCRIPT test_linearizability.py)
 if(TARGET example_kv_unfenced)

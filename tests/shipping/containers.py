@@ -24,7 +24,7 @@ from engines import Buildah, Replay, output  # noqa: E402
 from manifests import compose_up, kubernetes_apply, kubernetes_pods  # noqa: E402
 from project import Container, Project  # noqa: E402
 
-DAEMON, DEPLOY = ROOT / "packaging/container", ROOT / "examples/kv/deploy"
+DAEMON, DEPLOY = ROOT / "packaging/container", ROOT / "replication/examples/kv/deploy"
 QUORUM = ROOT / "examples/quorum"
 DATA = {"/var/lib/kv": "data"}
 

@@ -7,8 +7,8 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-SHIPPED = ("bindings/*", "examples/*", "packaging/*", "tools/sim/scenarios/*", "PREFIX/*",
-           "*Dockerfile*", "*.service", "*.yaml", "*.yml")
+SHIPPED = ("bindings/*", "examples/*", "replication/examples/*", "packaging/*",
+           "tools/sim/scenarios/*", "PREFIX/*", "*Dockerfile*", "*.service", "*.yaml", "*.yml")
 # check_code_blocks covers the manual. The files in share/ come from the sources above.
 NOT_SHIPPED = ("*.md", "PREFIX/share/*", "tests/*", "*/tests/*", "bench/*", "packaging/test*",
                "*CMakeLists.txt", "*/rustfmt.toml")

@@ -104,7 +104,7 @@ def apply_manifest(api):
 
 def check_kv_manifest(api):
     """The server accepts it, and its service account may update the ConfigMap that kv is given."""
-    items = list(yaml.safe_load_all((ROOT / "examples/kv/deploy/kubernetes.yaml").read_text()))
+    items = list(yaml.safe_load_all((ROOT / "replication/examples/kv/deploy/kubernetes.yaml").read_text()))
     for item in items:
         api.create(item)
     pod = items[-1]["spec"]["template"]["spec"]

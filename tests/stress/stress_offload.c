@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "henge/replica.h"
 #include "services/simulation/store.h"
-#include "services/topology/coordinator/interface.h"
+#include "replication/lib/topology/coordinator/interface.h"
 #include "tests/support/nodes.h"
 #include <ftw.h>
 #include <stdatomic.h>

@@ -7,7 +7,7 @@
  * Other threads use henge_replica_submit meanwhile, and keep doing so while the replicas stop. */
 #include "base/clock.h"
 #include "base/random.h"
-#include "services/replica/state/state.h"
+#include "replication/lib/replica/state/state.h"
 #include "services/simulation/array.h"
 #include "services/simulation/linearizability.h"
 #include "services/simulation/store.h"

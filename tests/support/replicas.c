@@ -1,7 +1,7 @@
 /* tests/support/replicas.c - see replicas.h. */
 #include "tests/support/replicas.h"
 #include "base/clock.h"
-#include "services/replica/verify.h"
+#include "replication/lib/replica/verify.h"
 #include "services/simulation/network.h"
 #include "services/simulation/store.h"
 #include "tests/support/nodes.h"

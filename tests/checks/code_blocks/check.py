@@ -28,8 +28,8 @@ import walkthrough  # noqa: E402
 
 # docs/reference is left out, because it is generated from the code.
 PAGES = ("README.md", "SECURITY.md", "docs/*.md", "docs/operating/*.md", "docs/benchmarking/*.md",
-         "docs/replication/*.md", "docs/internals/*.md", "servers/*/*.md", "examples/**/*.md",
-         "bindings/*/README.md")
+         "docs/replication/*.md", "docs/internals/*.md", "replication/servers/*/*.md",
+         "examples/**/*.md", "replication/examples/**/*.md", "bindings/*/README.md")
 NOT_CODE = ("console", "mermaid", "text")
 TESTED_ELSEWHERE = {
     ("README.md", "c"): "tests/checks/readme.sh",

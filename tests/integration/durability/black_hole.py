@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that a member of servers/kv whose links pass only small packets is set aside.
+"""Checks that a member of kv whose links pass only small packets is set aside.
 
     black_hole.py PROGRAM
 

@@ -1,5 +1,5 @@
-/* tests/integration/durability/kv_short_keep.c - linked into servers/kv, so that it deletes the
- * keys of other members after KEEP_MS instead of after a minute. */
+/* tests/integration/durability/kv_short_keep.c - linked into replication/servers/kv, so that it
+ * deletes the keys of other members after KEEP_MS instead of after a minute. */
 #include "henge/transfers.h"
 
 /* The linker defines these names. NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*) */

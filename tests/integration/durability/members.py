@@ -61,7 +61,7 @@ class FileStore(Store):
 
 
 class Kv(Store):
-    """A process of servers/kv."""
+    """A process of kv."""
     COPIES_REPORTED = 2
 
     def start(self, seeds):

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
 """Checks with real processes that every acknowledged write ends up on exactly its owners.
 
-    run.py kv-partition PROGRAM MAJORITY MINORITY    servers/kv is partitioned and healed
+    run.py kv-partition PROGRAM MAJORITY MINORITY    kv is partitioned and healed
     run.py partition PROGRAM MAJORITY MINORITY       the same with file_store.c
     run.py cold-start PROGRAM                        a staggered full restart, stale members first
     run.py upgrade PROGRAM RELEASED_PROGRAM          joins and drains during a rolling upgrade
 
 Timers are short. With HENGE_TEST_DEFAULT_TIMERS=1 they have their defaults,
-which an unmodified servers/kv needs.
+which an unmodified kv needs.
 Exit codes: 0 passed, 1 failed, 77 namespaces or nftables are not available here.
 """
 import os

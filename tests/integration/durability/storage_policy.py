@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks servers/kv in gossip mode with ring.policy = storage.
+"""Checks kv in gossip mode with ring.policy = storage.
 
     storage_policy.py minority PROGRAM   five members: a minority keeps its ring but takes no write,
                                          and a member can restart while others are down

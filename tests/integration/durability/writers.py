@@ -1,4 +1,4 @@
-"""A load for servers/kv that keeps going through faults, and remembers what was acknowledged."""
+"""A load for kv that keeps going through faults, and remembers what was acknowledged."""
 import contextlib
 import threading
 import time

@@ -1,4 +1,4 @@
-# servers/kv with a data directory, and under a managed topology.
+# replication/servers/kv with a data directory, and under a managed topology.
 
 # Gives a variant of kv a private libhenge, whose calls of each function in ARGN are redirected to
 # __wrap_FUNCTION in `source`. It is linked first, so its symbols take precedence.
@@ -97,7 +97,7 @@ henge_integration_test(kv_frontend TIER quick SOURCES test_frontend.c test_passw
     LINK server_frontend PkgConfig::CRITERION)
 target_link_options(kv_frontend PRIVATE LINKER:--wrap=clock_gettime)
 henge_integration_test(kv_moves TIER quick
-    SOURCES test_moves.c ${PROJECT_SOURCE_DIR}/servers/frontend/routing/moves.c
+    SOURCES test_moves.c ${PROJECT_SOURCE_DIR}/replication/servers/frontend/routing/moves.c
     ARGUMENTS --jobs=1 LINK PkgConfig::CRITERION)
 target_include_directories(kv_moves PRIVATE ${PROJECT_SOURCE_DIR}/include)
 foreach(scenario managed gossip)
@@ -121,7 +121,7 @@ foreach(scenario commands sandbox modules)
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
 endforeach()
 # The object takes precedence over the static library that has Lua's interpreter.
-henge_kv_variant(kv_without_lua ${PROJECT_SOURCE_DIR}/servers/frontend/scripting/no_interpreter.c)
+henge_kv_variant(kv_without_lua ${PROJECT_SOURCE_DIR}/replication/servers/frontend/scripting/no_interpreter.c)
 henge_integration_test(kv_scripts_without_lua TIER ci SANITIZED long SCRIPT scripts.py
     ARGUMENTS $<TARGET_FILE:example_kv> without_lua $<TARGET_FILE:kv_without_lua>)
 henge_integration_test(kv_slow_patterns TIER ci SCRIPT slow_patterns.py
@@ -162,7 +162,7 @@ set(sources ../frontend/support/allocator.c ../frontend/support/buffer.c ../fron
     ../frontend/support/remedy.c
     ../frontend/support/sizes.c totals.c chain.c disk.c files.c log.c pages.c record.c salvage.c
     space.c storage.c store.c table.c tree.c worker.c)
-list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/servers/kv/)
+list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/replication/servers/kv/)
 add_library(kv_store_objects OBJECT ${sources})
 target_include_directories(kv_store_objects PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(kv_store_objects PUBLIC daemon_parts henge_shared PkgConfig::LMDB Threads::Threads)

@@ -85,7 +85,7 @@ def check_transport(member):
 
 def check_migrate(cluster, member):
     def migrate(action, *options, password=USER_PASSWORD, **streams):
-        return subprocess.run([ROOT / "examples/kv/migrate", action, f"127.0.0.1:{member.port}",
+        return subprocess.run([ROOT / "replication/examples/kv/migrate", action, f"127.0.0.1:{member.port}",
                                "--tls", "--user=app", *options], capture_output=True,
                               env=os.environ | {"REDISCLI_AUTH": password}, **streams)
     trust = f"--cacert={cluster.certificates.ca}"

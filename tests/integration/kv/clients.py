@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""clients.py PROGRAM: servers/kv answers what Redis clients send.
+"""clients.py PROGRAM: kv answers what Redis clients send.
 
 The handshakes are those of redis-py 8, node-redis 6 and ioredis 6 with their default settings."""
 import os

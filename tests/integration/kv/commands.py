@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""commands.py PROGRAM SCENARIO: the commands on keys, for servers/kv and servers/rocks.
+"""commands.py PROGRAM SCENARIO: the commands on keys, for kv and rocks.
 
 differential.py compares many more of them with Valkey."""
 import fnmatch

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""deployment.py PROGRAM restart|alerts: runs examples/kv/deploy, with this test as systemd.
+"""deployment.py PROGRAM restart|alerts: runs replication/examples/kv/deploy, with this test as systemd.
 
 Five kv members and three etcd members with TLS and authentication share a private network. Each
 machine has a directory that stands in for /etc, /run and /var. `alerts` runs a real Prometheus with
@@ -24,7 +24,7 @@ from harness.namespaces import enter_namespaces  # noqa: E402
 from harness.process import Process  # noqa: E402
 from harness.waiting import PATIENCE_S, until  # noqa: E402
 
-DEPLOY = ROOT / "examples/kv/deploy"
+DEPLOY = ROOT / "replication/examples/kv/deploy"
 BASE = {"PATH": f"{TOOLS}:{os.environ['PATH']}"} | {
     key: value for key, value in os.environ.items() if key.endswith("SAN_OPTIONS")}
 ETCD_HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]

@@ -6,7 +6,7 @@
 #ifndef TESTS_INTEGRATION_KV_FRONTEND_RIG_H
 #define TESTS_INTEGRATION_KV_FRONTEND_RIG_H
 
-#include "servers/frontend/connections/listeners.h"
+#include "replication/servers/frontend/connections/listeners.h"
 
 #include <time.h>
 

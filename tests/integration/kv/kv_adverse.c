@@ -1,6 +1,6 @@
-/* tests/integration/kv/kv_adverse.c - linked into servers/kv and its libhenge, so that the hashes
- * of short keys collide. With KV_IGNORES_FETCHES, it never fetches, so a change that involves it
- * stays in progress. */
+/* tests/integration/kv/kv_adverse.c - linked into replication/servers/kv and its libhenge, so that
+ * the hashes of short keys collide. With KV_IGNORES_FETCHES, it never fetches, so a change that
+ * involves it stays in progress. */
 #include "henge/ring.h"
 #include "henge/topology.h"
 #include <stdlib.h>

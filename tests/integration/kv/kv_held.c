@@ -1,6 +1,6 @@
-/* tests/integration/kv/kv_held.c - servers/kv with a graceful stop that waits for a slow test. It
- * does not time out, and does not end while the file that HOLD_FILE names exists. */
-#include "servers/frontend/routing/departure.h"
+/* tests/integration/kv/kv_held.c - replication/servers/kv with a graceful stop that waits for a
+ * slow test. It does not time out, and does not end while the file that HOLD_FILE names exists. */
+#include "replication/servers/frontend/routing/departure.h"
 
 #include <henge/replica.h>
 #include <stdlib.h>

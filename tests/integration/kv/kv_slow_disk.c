@@ -1,6 +1,6 @@
-/* tests/integration/kv/kv_slow_disk.c - linked into servers/kv, so that its log is written late: a
- * reply sent before the sync would precede the write. Checkpoints hang while the file that
- * KV_HOLD names exists. */
+/* tests/integration/kv/kv_slow_disk.c - linked into replication/servers/kv, so that its log is
+ * written late: a reply sent before the sync would precede the write. Checkpoints hang while the
+ * file that KV_HOLD names exists. */
 #include <lmdb.h>
 #include <stdlib.h>
 #include <unistd.h>

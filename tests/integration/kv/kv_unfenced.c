@@ -1,5 +1,5 @@
-/* tests/integration/kv/kv_unfenced.c - linked into the libhenge of servers/kv to remove its
- * fencing: replicas obey any primary. The nemesis test must find the resulting violations.
+/* tests/integration/kv/kv_unfenced.c - linked into the libhenge of replication/servers/kv to remove
+ * its fencing: replicas obey any primary. The nemesis test must find the resulting violations.
  *
  * Tier: long. */
 #include "henge/primary.h"

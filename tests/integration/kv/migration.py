@@ -19,7 +19,7 @@ from harness.kv import KvCluster, unsettled  # noqa: E402
 from harness.redis_servers import RedisServers  # noqa: E402
 from harness.resp import Client, encode  # noqa: E402
 
-MIGRATE = [sys.executable, ROOT / "examples/kv/migrate"]
+MIGRATE = [sys.executable, ROOT / "replication/examples/kv/migrate"]
 LATER = 4 * 10**12  # in Unix milliseconds
 BATCH = 1000
 

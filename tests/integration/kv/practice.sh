@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# practice.sh BUILD: examples/kv/practice.sh finds the programs of a checkout in which henge is not
+# practice.sh BUILD: replication/examples/kv/practice.sh finds the programs of a checkout in which henge is not
 # installed, from any directory. The tests of the guides cover the installed script.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../../.." && pwd)
@@ -7,8 +7,8 @@ build=$(realpath "$1")
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 checkout="$work/a checkout"
-mkdir -p "$checkout/examples" "$checkout/build"
-cp -r "$root/examples/kv" "$checkout/examples/"
+mkdir -p "$checkout/replication/examples" "$checkout/build"
+cp -r "$root/replication/examples/kv" "$checkout/replication/examples/"
 ln -s "$build" "$checkout/build/release"
 
 cat >"$work/session" <<'END'
@@ -22,5 +22,5 @@ migrate --help
 henge-migrate --help
 END
 export HOME=$work
-(cd "$checkout" && bash "$work/session" examples/kv/practice.sh "$build")
-(cd / && bash "$work/session" "$checkout/examples/kv/practice.sh" "$build")
+(cd "$checkout" && bash "$work/session" replication/examples/kv/practice.sh "$build")
+(cd / && bash "$work/session" "$checkout/replication/examples/kv/practice.sh" "$build")

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""routing.py PROGRAM SCENARIO: Redis Cluster routing, for servers/kv and servers/rocks.
+"""routing.py PROGRAM SCENARIO: Redis Cluster routing, for kv and rocks.
 
 `clients` needs redis-cli, redis-benchmark and redis-py. `ioredis` is not part of the test suite; it
 needs node, and NODE_PATH set to a directory that has the ioredis package."""

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Scenarios for servers/kv with a data directory, and under a managed topology.
+"""Scenarios for kv with a data directory, and under a managed topology.
 
     run.py PROGRAM SCENARIO
 
@@ -51,11 +51,11 @@ def growth(member, before):
 def commands(program, directory):
     """Through the script, with the replies of Redis, one by one and pipelined."""
     for variable in "HENGE_BIND", "KV_CLIENT_BIND":  # the script must not opt out for its user
-        done = subprocess.run([ROOT / "examples/kv/run", "0"], capture_output=True, text=True,
+        done = subprocess.run([ROOT / "replication/examples/kv/run", "0"], capture_output=True, text=True,
                               env=os.environ | {"KV_PROGRAM": program, variable: "192.0.2.1"})
         assert done.returncode == 1 and "requires no credentials" in done.stderr, done
     script = Process("run").launch(
-        [ROOT / "examples/kv/run", "--managed", 0, 0, 0], stdout=subprocess.PIPE, text=True,
+        [ROOT / "replication/examples/kv/run", "--managed", 0, 0, 0], stdout=subprocess.PIPE, text=True,
         env=os.environ | {"KV_PROGRAM": program, "KV_DIRECTORY": directory,
                           # For 32 MiB on a busy machine.
                           "HENGE_TOPOLOGY_STALL_MS": "60000", "KV_TIMEOUT_MS": "120000"})

@@ -1,11 +1,12 @@
-/* tests/integration/kv/store_damage.c - damages the kv.lmdb of servers/kv, and migrates it.
+/* tests/integration/kv/store_damage.c - damages the kv.lmdb of replication/servers/kv, and migrates
+ * it.
  *
  * Usage: kv_store_damage [FLIPS [SEED]]
  *
  * Each run is a child process that starts from the same files. It must return every record
  * correctly unless it has reported that record as damaged, or else exit with the advice to refill.
  */
-#include "servers/kv/tree.h"
+#include "replication/servers/kv/tree.h"
 
 #include <fcntl.h>
 #include <lmdb.h>

@@ -2,7 +2,7 @@
  *
  * The rules choose their own hashes, whereas kv's files recompute them. So the store is in memory,
  * and the rules about anything else do not count. */
-#include "servers/kv/kv.h"
+#include "replication/servers/kv/kv.h"
 
 #include <henge/storage_check.h>
 #include <stdio.h>

@@ -1,10 +1,11 @@
-/* tests/integration/kv/store_model.c - compares the durable store of servers/kv with a model.
+/* tests/integration/kv/store_model.c - compares the durable store of replication/servers/kv with a
+ * model.
  *
  * Each run is a child process, which checks what it has recovered, makes random changes, and then
  * closes the store or crashes. The map is small, so a checkpoint is usually in progress. Writes to
  * the log fail at random, and LMDB's commits can be made to fail or to hang. */
-#include "servers/kv/disk.h"
-#include "services/replica/storage/call_handler.h"
+#include "replication/servers/kv/disk.h"
+#include "replication/lib/replica/storage/call_handler.h"
 
 #include <errno.h>
 #include <fcntl.h>

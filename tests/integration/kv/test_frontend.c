@@ -1,7 +1,7 @@
 /* tests/integration/kv/test_frontend.c - flow control in the Redis front end, on a mock engine. */
 #include "tests/integration/kv/frontend_rig.h"
 
-#include "servers/frontend/connections/client.h"
+#include "replication/servers/frontend/connections/client.h"
 
 #include <criterion/criterion.h>
 #include <linux/sockios.h>

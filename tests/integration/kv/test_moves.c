@@ -1,6 +1,6 @@
 /* tests/integration/kv/test_moves.c - how long the front end remembers that primaries have moved,
  * on a mock view. */
-#include "servers/frontend/routing/moves.h"
+#include "replication/servers/frontend/routing/moves.h"
 
 #include <criterion/criterion.h>
 #include <henge/primary.h>

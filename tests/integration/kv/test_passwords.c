@@ -1,5 +1,5 @@
 /* tests/integration/kv/test_passwords.c - password files, as editors and shells save them. */
-#include "servers/frontend/access/passwords.h"
+#include "replication/servers/frontend/access/passwords.h"
 
 #include <criterion/criterion.h>
 #include <henge/config.h>

@@ -1,5 +1,5 @@
-# servers/rocks. tests/nemesis runs it under faults, in one cluster with kv.
-set(rocks ${PROJECT_SOURCE_DIR}/servers/rocks)
+# replication/servers/rocks. tests/nemesis runs it under faults, in one cluster with kv.
+set(rocks ${PROJECT_SOURCE_DIR}/replication/servers/rocks)
 add_dependencies(integration_tests example_rocks)
 set(storage batch.c block.c damage.c database.c helper.c logs.c reads.c scan.c space.c storage.c
     compression.c names.c tables.c ../frontend/support/file_image.c ../frontend/support/remedy.c

@@ -1,7 +1,7 @@
-/* Damages the files of servers/rocks's storage, and plays henge's part: it discards each reported
- * range and repeats the call. `rocks_damage FIRST COUNT` runs other seeds. */
-#include "servers/rocks/storage.h"
-#include "services/replica/storage/call_handler.h"
+/* Damages the files of replication/servers/rocks's storage, and plays henge's part: it discards
+ * each reported range and repeats the call. `rocks_damage FIRST COUNT` runs other seeds. */
+#include "replication/servers/rocks/storage.h"
+#include "replication/lib/replica/storage/call_handler.h"
 #include "tests/integration/rocks/bad_sectors.h"
 
 #include <fcntl.h>

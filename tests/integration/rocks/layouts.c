@@ -1,7 +1,7 @@
-/* The storage of servers/rocks opens what earlier releases have written, and its reads stay exact
- * while records change between the inline and the split layout. */
-#include "servers/rocks/storage.h"
-#include "services/replica/storage/call_handler.h"
+/* The storage of replication/servers/rocks opens what earlier releases have written, and its reads
+ * stay exact while records change between the inline and the split layout. */
+#include "replication/servers/rocks/storage.h"
+#include "replication/lib/replica/storage/call_handler.h"
 
 #include <semaphore.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
-/* On a full disk, servers/rocks must reclaim garbage however small a part of the shard it is,
- * because henge stops writing until some space returns. */
-#include "servers/rocks/storage.h"
-#include "services/replica/storage/call_handler.h"
+/* On a full disk, replication/servers/rocks must reclaim garbage however small a part of the shard
+ * it is, because henge stops writing until some space returns. */
+#include "replication/servers/rocks/storage.h"
+#include "replication/lib/replica/storage/call_handler.h"
 
 #include <semaphore.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""run.py PROGRAM: what servers/rocks does with a wrong start, a full disk and a missing log."""
+"""run.py PROGRAM: what rocks does with a wrong start, a full disk and a missing log."""
 import contextlib
 import glob
 import os

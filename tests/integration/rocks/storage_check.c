@@ -1,5 +1,5 @@
-/* Runs the conformance suite on the storage of servers/rocks. */
-#include "servers/rocks/storage.h"
+/* Runs the conformance suite on the storage of replication/servers/rocks. */
+#include "replication/servers/rocks/storage.h"
 
 #include <henge/storage_check.h>
 #include <limits.h>

@@ -1,8 +1,8 @@
-/* The storage of servers/rocks must do no I/O and copy no large value on the thread that calls it.
- * The kernel counts that thread's reads and writes. */
-#include "servers/frontend/support/sizes.h"
-#include "servers/rocks/storage.h"
-#include "services/replica/storage/call_handler.h"
+/* The storage of replication/servers/rocks must do no I/O and copy no large value on the thread
+ * that calls it. The kernel counts that thread's reads and writes. */
+#include "replication/servers/frontend/support/sizes.h"
+#include "replication/servers/rocks/storage.h"
+#include "replication/lib/replica/storage/call_handler.h"
 
 #include <fcntl.h>
 #include <malloc.h>

@@ -292,7 +292,7 @@ def play(arguments, etcd, slots, name):
 def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("program", help="servers/kv")
+    parser.add_argument("program", help="replication/servers/kv")
     parser.add_argument("scenarios", nargs="*", help=f"any of: {' '.join(SCENARIOS)}")
     parser.add_argument("--etcd", action="store_true",
                         help="use a real etcd, five members in every scenario, and more writes")

@@ -2,8 +2,8 @@
  * large enough for most members to share no range. It is too large for world.h, so the tests drive
  * the transitions directly. */
 #include "base/hash.h"
-#include "services/topology/coordinator/failover/liveness.h"
-#include "services/topology/coordinator/gossip/blame.h"
+#include "replication/lib/topology/coordinator/failover/liveness.h"
+#include "replication/lib/topology/coordinator/gossip/blame.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 

@@ -9,7 +9,7 @@
 #include "core/record/fault_report.h"
 #include "core/record/space_report.h"
 #include "services/simulation/store.h"
-#include "services/topology/coordinator/interface.h"
+#include "replication/lib/topology/coordinator/interface.h"
 #include <criterion/criterion.h>
 
 enum { NODES_MAX = 10, EPOCHS_MAX = 2048, VNODES = 4, OUT_AFTER_MS = 20000 };

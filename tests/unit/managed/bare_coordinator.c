@@ -1,6 +1,6 @@
 /* tests/unit/managed/bare_coordinator.c - see bare_coordinator.h. */
 #include "tests/unit/managed/bare_coordinator.h"
-#include "services/topology/coordinator/checks/quorums.h"
+#include "replication/lib/topology/coordinator/checks/quorums.h"
 
 static struct watches watches;
 

@@ -3,7 +3,7 @@
 #ifndef TESTS_UNIT_MANAGED_BARE_COORDINATOR_H
 #define TESTS_UNIT_MANAGED_BARE_COORDINATOR_H
 
-#include "services/topology/coordinator/interface.h"
+#include "replication/lib/topology/coordinator/interface.h"
 
 /* Returns HENGE_BUSY if a coordinator would suspend the change in progress. Its cache lasts until
  * bare_coordinator_reset, so a stale entry would show. */

@@ -5,7 +5,7 @@
 #ifndef TESTS_UNIT_MANAGED_RANDOM_CLUSTER_H
 #define TESTS_UNIT_MANAGED_RANDOM_CLUSTER_H
 
-#include "services/topology/member/topology_internal.h"
+#include "replication/lib/topology/member/topology_internal.h"
 
 enum { CLUSTER_MEMBERS_MAX = 8, CLUSTER_VNODES_MAX = 2, CLUSTER_PARTITIONS = 8 };
 

@@ -5,7 +5,7 @@
  * they count on, so each is compared with a brute-force evaluation of its own assumptions. Once the
  * record has caught up with gossip those are the same, and so must be the results. */
 #include "base/sanitizer.h"
-#include "services/topology/maintenance/stop_set.h"
+#include "replication/lib/topology/maintenance/stop_set.h"
 #include "tests/support/tier.h"
 #include "tests/unit/managed/bare_coordinator.h"
 #include "tests/unit/managed/brute_force.h"

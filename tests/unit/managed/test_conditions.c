@@ -1,6 +1,6 @@
 /* tests/unit/managed/test_conditions.c - the conditions' rules, and how they reach the node. */
 #include "core/health/condition_rules.h"
-#include "services/topology/member/topology_internal.h"
+#include "replication/lib/topology/member/topology_internal.h"
 #include "tests/unit/condition_lookup.h"
 #include "tests/unit/managed/fleet.h"
 #include <criterion/criterion.h>

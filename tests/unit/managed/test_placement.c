@@ -1,6 +1,6 @@
 /* tests/unit/managed/test_placement.c - settings under which keys would have other owners. */
-#include "services/topology/coordinator/report.h"
-#include "services/topology/member/member_file.h"
+#include "replication/lib/topology/coordinator/report.h"
+#include "replication/lib/topology/member/member_file.h"
 #include "core/record/topology_record.h"
 #include "tests/unit/managed/fleet.h"
 #include <criterion/criterion.h>

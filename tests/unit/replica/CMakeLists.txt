@@ -24,7 +24,7 @@ if(HENGE_SANITIZE STREQUAL "")
         test_behind.c test_damage.c test_receipts.c test_round_trips.c ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c)
     foreach(source health/copies.c health/status.c maintenance/stop_set.c)
-        target_sources(replica_mutants PRIVATE ${PROJECT_SOURCE_DIR}/services/topology/${source})
+        target_sources(replica_mutants PRIVATE ${PROJECT_SOURCE_DIR}/replication/lib/topology/${source})
     endforeach()
     target_link_libraries(replica_mutants PRIVATE mutant_replica PkgConfig::CRITERION)
     set_target_properties(replica_mutants PROPERTIES EXCLUDE_FROM_ALL ON)

@@ -1,7 +1,7 @@
 /* Copies that are behind: what every member reports, and whom the stop check lets go. */
 #include "henge/maintenance.h"
 #include "henge/stats.h"
-#include "services/replica/background/background.h"
+#include "replication/lib/replica/background/background.h"
 #include "tests/support/tier.h"
 #include "tests/unit/condition_lookup.h"
 #include "tests/unit/replica/members.h"

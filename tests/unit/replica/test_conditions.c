@@ -1,6 +1,6 @@
 /* The conditions that a replica raises, and that they clear once the cause is gone. */
 #include "core/health/condition_rules.h"
-#include "services/replica/member/conditions.h"
+#include "replication/lib/replica/member/conditions.h"
 #include "tests/support/replicas.h"
 #include "tests/unit/condition_lookup.h"
 #include <criterion/criterion.h>

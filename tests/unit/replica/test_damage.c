@@ -1,6 +1,6 @@
 /* Damaged records, including the cases with more than one lost copy that the oracle leaves out. */
 #include "henge/maintenance.h"
-#include "services/replica/background/background.h"
+#include "replication/lib/replica/background/background.h"
 #include "tests/support/tier.h"
 #include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>

@@ -1,6 +1,6 @@
 /* Expiry, versions and conditions without faults, and how a cluster enables expiry. The data oracle
  * covers them under faults. */
-#include "services/replica/requests/requests.h"
+#include "replication/lib/replica/requests/requests.h"
 #include "tests/support/replicas.h"
 #include "tests/support/tier.h"
 #include "tests/unit/condition_lookup.h"

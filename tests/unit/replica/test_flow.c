@@ -1,5 +1,5 @@
 /* Flow control under a sustained load: batching, admission, and recovery from a fault. */
-#include "services/replica/state/fence.h"
+#include "replication/lib/replica/state/fence.h"
 #include "tests/support/tier.h"
 #include "tests/unit/replica/members.h"
 #include "tests/unit/replica/traffic.h"

@@ -1,8 +1,8 @@
 /* What reclaiming expired keys and tombstones costs, when it happens, and that it keeps up.
  * CMakeLists.txt names the mutants that these cases catch. */
 #include "henge/scan.h"
-#include "services/replica/state/state.h"
-#include "services/replica/storage/batch.h"
+#include "replication/lib/replica/state/state.h"
+#include "replication/lib/replica/storage/batch.h"
 #include "tests/support/tier.h"
 #include "tests/unit/condition_lookup.h"
 #include "tests/unit/replica/members.h"

@@ -2,7 +2,7 @@
 #include "core/queues/inbox.h"
 #include "core/runtime/runtime_internal.h"
 #include "henge/scan.h"
-#include "services/replica/state/state.h"
+#include "replication/lib/replica/state/state.h"
 #include "tests/unit/replica/members.h"
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* A key hash that the application supplies. */
 #include "bench/common/ordered.h"
-#include "services/replica/requests/requests.h"
+#include "replication/lib/replica/requests/requests.h"
 #include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* henge/load.h: latency, hot keys and the number of keys. */
 #include "henge/load.h"
-#include "services/replica/state/state.h"
+#include "replication/lib/replica/state/state.h"
 #include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* The hint that spares a merge its lookup. The storages abort the test if it is ever false. */
-#include "services/replica/records/newest.h"
+#include "replication/lib/replica/records/newest.h"
 #include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 

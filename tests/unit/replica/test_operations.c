@@ -1,6 +1,6 @@
 /* Every kind of operation, executed on its primary and forwarded to it, and the kinds that one side
  * does not know. */
-#include "services/replica/requests/requests.h"
+#include "replication/lib/replica/requests/requests.h"
 #include "tests/support/replicas.h"
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* Damage while another owner is down. CMakeLists.txt names the mutants that these cases catch. */
-#include "services/replica/background/background.h"
-#include "services/replica/recovery/outage.h"
+#include "replication/lib/replica/background/background.h"
+#include "replication/lib/replica/recovery/outage.h"
 #include "tests/unit/replica/members.h"
 
 enum { DAMAGED, INTACT, DEAD, SPARE };

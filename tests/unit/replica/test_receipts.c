@@ -1,6 +1,6 @@
 /* Receipts, which keep a restored disk from undoing a deletion. CMakeLists.txt names the mutants
  * that these cases catch, and the data oracle has the random schedules. */
-#include "services/replica/recovery/receipts.h"
+#include "replication/lib/replica/recovery/receipts.h"
 #include "tests/support/tier.h"
 #include "tests/unit/condition_lookup.h"
 #include "tests/unit/replica/members.h"

@@ -1,7 +1,7 @@
 /* The rules of tests/model/recovery/README.md whose violation takes several more faults to show in
  * a history. Each case creates the state that one rule is about, and checks the shard's next step.
  * CMakeLists.txt names the mutant that it catches. */
-#include "services/replica/background/background.h"
+#include "replication/lib/replica/background/background.h"
 #include "tests/unit/replica/members.h"
 
 /* The owners of all keys, in order. The third has two shards, and its last one stores the keys. */

@@ -1,8 +1,8 @@
 /* A storage that may have been rolled back: rule 10 of tests/model/recovery/README.md.
  * CMakeLists.txt names the mutant that each case catches. */
 #include "henge/scan.h"
-#include "services/replica/background/background.h"
-#include "services/replica/network/relay.h"
+#include "replication/lib/replica/background/background.h"
+#include "replication/lib/replica/network/relay.h"
 #include "tests/unit/replica/members.h"
 #include <string.h>
 

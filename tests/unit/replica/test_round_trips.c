@@ -1,6 +1,6 @@
 /* Reads and copies between members that are far apart, in simulated time. */
-#include "services/replica/background/stripes.h"
-#include "services/replica/network/barriers.h"
+#include "replication/lib/replica/background/stripes.h"
+#include "replication/lib/replica/network/barriers.h"
 #include "tests/support/tier.h"
 #include "tests/unit/replica/members.h"
 #include "tests/unit/replica/traffic.h"

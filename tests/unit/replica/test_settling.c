@@ -1,6 +1,6 @@
 /* The list of unsettled keys where a check of all owners is impossible: while an owner is down, and
  * when the list overflows. */
-#include "services/replica/state/state.h"
+#include "replication/lib/replica/state/state.h"
 #include "tests/unit/replica/members.h"
 
 static void begin(void) {

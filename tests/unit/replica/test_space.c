@@ -1,4 +1,5 @@
-/* Finite disks: the rules of services/replica/space/space.h, and the coordinator's use of them. */
+/* Finite disks: the rules of replication/lib/replica/space/space.h, and the coordinator's use of
+ * them. */
 #include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 #include <string.h>

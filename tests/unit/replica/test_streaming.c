@@ -1,6 +1,6 @@
 /* Repair and moving ranges, with more keys than fit in a page. */
 #include "base/min_max.h"
-#include "services/replica/state/state.h"
+#include "replication/lib/replica/state/state.h"
 #include "tests/support/tier.h"
 #include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>

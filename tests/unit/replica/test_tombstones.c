@@ -1,5 +1,5 @@
 /* When tombstones are collected: with wrong wall clocks, and during a change. */
-#include "services/replica/state/state.h"
+#include "replication/lib/replica/state/state.h"
 #include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* How the disks of a member's shards add up. */
-#include "services/replica/space/volumes.h"
+#include "replication/lib/replica/space/volumes.h"
 #include <criterion/criterion.h>
 
 #define GIB (UINT64_C(1) << 30)

@@ -1,6 +1,6 @@
 /* The walker, driven by a policy that only records what it sees. */
 #include "base/min_max.h"
-#include "services/replica/storage/walker.h"
+#include "replication/lib/replica/storage/walker.h"
 #include "tests/unit/replica/members.h"
 
 enum { KEYS = 100, PAGE = 10, MOMENT_MS = 50, ATTEMPTS_MAX = 64 };

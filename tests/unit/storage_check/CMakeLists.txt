@@ -4,7 +4,7 @@ henge_unit_test(test_storage_check TIER quick
 
 if(TARGET PkgConfig::LMDB)
     # The example is included as a copy, because clang-tidy rejects including a .c file.
-    configure_file(${PROJECT_SOURCE_DIR}/examples/replica.c replica.inc COPYONLY)
+    configure_file(${PROJECT_SOURCE_DIR}/replication/examples/replica.c replica.inc COPYONLY)
     add_executable(example_replica_check example.c)
     target_link_libraries(example_replica_check PRIVATE henge_admin_shared PkgConfig::LMDB)
     target_compile_options(example_replica_check PRIVATE -Wno-missing-prototypes -Dmain=example_main

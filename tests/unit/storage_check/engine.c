@@ -1,7 +1,7 @@
 /* tests/unit/storage_check/engine.c - see engine.h. */
 #include "tests/unit/storage_check/engine.h"
 #include "base/assert.h"
-#include "services/replica/check/driver.h"
+#include "replication/lib/replica/check/driver.h"
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,5 +1,6 @@
 /* tests/unit/storage_check/example.c - tests the storage and the update function of
- * examples/replica.c, which the build puts in front of this file with its `main` renamed. */
+ * replication/examples/replica.c, which the build puts in front of this file with its `main`
+ * renamed. */
 #undef main
 #include <henge/storage_check.h>
 

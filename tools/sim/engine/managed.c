@@ -8,7 +8,7 @@
 #include "core/node/own_record.h"
 #include "core/node/rings/view_topology.h"
 #include "membership/rules/limits.h"
-#include "services/topology/coordinator/interface.h"
+#include "replication/lib/topology/coordinator/interface.h"
 #include "tools/sim/engine/engine.h"
 #include "tools/sim/engine/sim_memory.h"
 #include <stdio.h>

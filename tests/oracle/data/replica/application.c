@@ -1,6 +1,6 @@
 /* tests/oracle/data/replica/application.c - see application.h. */
 #include "tests/oracle/data/replica/application.h"
-#include "services/replica/verify.h"
+#include "replication/lib/replica/verify.h"
 #include "tests/oracle/data/managed/application.h"
 #include "tests/oracle/data/managed/disks.h"
 #include "tests/oracle/data/managed/epochs.h"

@@ -228,7 +228,7 @@ void expiry_check_result(struct client_operation *operation, enum henge_status s
 
 enum { EXPIRY_BYTES = 8 };
 
-/* The stored format of services/replica/records/expiry.h, which must not change. */
+/* The stored format of replication/lib/replica/records/expiry.h, which must not change. */
 static uint64_t take_expiry(struct henge_record *record) {
     const struct henge_record_version version = record->version;
     if ((version.high & version.low) >> 63 == 0 || (uint8_t)version.low == 0) {

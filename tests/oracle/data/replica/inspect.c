@@ -1,6 +1,6 @@
 /* tests/oracle/data/replica/inspect.c - see inspect.h. */
 #include "tests/oracle/data/replica/inspect.h"
-#include "services/replica/background/background.h"
+#include "replication/lib/replica/background/background.h"
 
 enum { ENTRY_BYTES = 128, ALL_TURNS = 1 << 30 };
 

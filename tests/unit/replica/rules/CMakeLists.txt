@@ -1,4 +1,4 @@
-# The objects of services/replica/rules, without a shard or a cluster.
+# The objects of replication/lib/replica/rules, without a shard or a cluster.
 henge_unit_test(test_replica_rules TIER quick
     SOURCES test_budgets.c test_continuity.c test_floor.c test_flows.c test_gap.c test_lag_judge.c
         test_clock_judge.c test_pieces.c test_retry_budget.c test_throttle.c test_unsettled.c

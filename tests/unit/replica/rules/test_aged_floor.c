@@ -1,5 +1,5 @@
 /* Which versions have been settled for long enough to collect their tombstones early. */
-#include "services/replica/rules/aged_floor.h"
+#include "replication/lib/replica/rules/aged_floor.h"
 #include "tests/unit/replica/rules/versions.h"
 #include <criterion/criterion.h>
 

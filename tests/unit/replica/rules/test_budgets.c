@@ -1,5 +1,5 @@
-/* How a budget is shared: services/replica/rules/budgets.h. */
-#include "services/replica/rules/budgets.h"
+/* How a budget is shared: replication/lib/replica/rules/budgets.h. */
+#include "replication/lib/replica/rules/budgets.h"
 #include <criterion/criterion.h>
 
 enum { MIB = 1 << 20, SMALL_BYTES = 1000, ATTEMPTS_MAX = 1 << 20 };

@@ -1,6 +1,6 @@
 /* Which time a shard uses, given the clocks of its witnesses. ../CMakeLists.txt names the mutants
  * that these cases catch. */
-#include "services/replica/rules/clock_judge.h"
+#include "replication/lib/replica/rules/clock_judge.h"
 #include <criterion/criterion.h>
 #include <stdlib.h>
 

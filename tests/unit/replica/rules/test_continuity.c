@@ -1,5 +1,5 @@
 /* What a restarted shard concludes about its storage. */
-#include "services/replica/rules/continuity.h"
+#include "replication/lib/replica/rules/continuity.h"
 #include <criterion/criterion.h>
 
 #define STAMP (UINT64_C(1) << 32)

@@ -1,5 +1,5 @@
 /* When the floor falls and rises, and what a restart could find. */
-#include "services/replica/rules/floor.h"
+#include "replication/lib/replica/rules/floor.h"
 #include "tests/unit/replica/rules/versions.h"
 #include <criterion/criterion.h>
 

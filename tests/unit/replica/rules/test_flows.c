@@ -1,5 +1,5 @@
 /* Which operations a flow admits, given how fast it has completed the earlier ones. */
-#include "services/replica/rules/flows.h"
+#include "replication/lib/replica/rules/flows.h"
 #include <criterion/criterion.h>
 
 enum { UNIT_BYTES = 1024, SPARE = 16, MANY = 1000 };

@@ -1,5 +1,5 @@
 /* What a restart or an eviction leaves unlisted, and what makes up for it. */
-#include "services/replica/rules/gap.h"
+#include "replication/lib/replica/rules/gap.h"
 #include "tests/unit/replica/rules/versions.h"
 #include <criterion/criterion.h>
 

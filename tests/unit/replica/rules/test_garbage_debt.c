@@ -1,5 +1,5 @@
 /* What writes owe for their garbage, and when that limits them. */
-#include "services/replica/rules/garbage_debt.h"
+#include "replication/lib/replica/rules/garbage_debt.h"
 #include <criterion/criterion.h>
 
 static struct garbage_debt debt;

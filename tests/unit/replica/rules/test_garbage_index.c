@@ -1,5 +1,5 @@
 /* The index of garbage: its listed keys, its ranges, and its limit. */
-#include "services/replica/rules/garbage_index.h"
+#include "replication/lib/replica/rules/garbage_index.h"
 #include "tests/unit/replica/rules/versions.h"
 #include <criterion/criterion.h>
 

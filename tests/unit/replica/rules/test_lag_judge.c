@@ -1,5 +1,5 @@
 /* When the delays of a member make it lag, and what excuses them. */
-#include "services/replica/rules/lag_judge.h"
+#include "replication/lib/replica/rules/lag_judge.h"
 #include <criterion/criterion.h>
 
 #define FAST_NS NS_PER_MS

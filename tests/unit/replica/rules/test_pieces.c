@@ -1,5 +1,5 @@
 /* Pieces and lanes must cover the hashes exactly once. */
-#include "services/replica/rules/pieces.h"
+#include "replication/lib/replica/rules/pieces.h"
 #include "core/record/topology_record.h"
 #include <criterion/criterion.h>
 

@@ -1,7 +1,7 @@
 /* Which receipts a disk honors, which serial it cites, and when tombstones are under pressure. */
-#include "services/replica/rules/history.h"
-#include "services/replica/rules/ledger.h"
-#include "services/replica/rules/pressure.h"
+#include "replication/lib/replica/rules/history.h"
+#include "replication/lib/replica/rules/ledger.h"
+#include "replication/lib/replica/rules/pressure.h"
 #include <criterion/criterion.h>
 
 #define STAMP (UINT64_C(7) << 32)

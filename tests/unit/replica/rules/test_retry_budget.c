@@ -1,5 +1,5 @@
 /* How many repairs a primary begins while its writes miss owners. */
-#include "services/replica/rules/retry_budget.h"
+#include "replication/lib/replica/rules/retry_budget.h"
 #include <criterion/criterion.h>
 
 #define NOW_NS (100 * NS_PER_S)

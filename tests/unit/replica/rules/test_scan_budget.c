@@ -1,6 +1,6 @@
 /* The rate of a member's scans. */
 #include "base/min_max.h"
-#include "services/replica/rules/scan_budget.h"
+#include "replication/lib/replica/rules/scan_budget.h"
 #include <criterion/criterion.h>
 
 enum { RATE = 1000000 };

@@ -1,5 +1,5 @@
 /* The time that each class of background work gets. */
-#include "services/replica/rules/shares.h"
+#include "replication/lib/replica/rules/shares.h"
 #include <criterion/criterion.h>
 
 static struct shares shares;

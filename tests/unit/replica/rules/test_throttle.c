@@ -1,5 +1,5 @@
 /* The share that background work gets, given the latencies of reads and writes. */
-#include "services/replica/rules/throttle.h"
+#include "replication/lib/replica/rules/throttle.h"
 #include <criterion/criterion.h>
 
 static struct throttle throttle;

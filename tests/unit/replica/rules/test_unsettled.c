@@ -1,5 +1,5 @@
 /* The list of unsettled keys: its versions, its order of review and eviction, and its table. */
-#include "services/replica/rules/unsettled.h"
+#include "replication/lib/replica/rules/unsettled.h"
 #include "tests/unit/replica/rules/versions.h"
 #include <criterion/criterion.h>
 

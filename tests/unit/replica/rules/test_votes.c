@@ -1,5 +1,5 @@
 /* When the answers of unverified owners count. */
-#include "services/replica/rules/votes.h"
+#include "replication/lib/replica/rules/votes.h"
 #include <criterion/criterion.h>
 
 enum { A = 1 << 0, B = 1 << 1, C = 1 << 2, D = 1 << 3, E = 1 << 4 };

@@ -2,7 +2,7 @@
 #ifndef TESTS_UNIT_REPLICA_RULES_VERSIONS_H
 #define TESTS_UNIT_REPLICA_RULES_VERSIONS_H
 
-#include "services/replica/rules/floor.h"
+#include "replication/lib/replica/rules/floor.h"
 
 enum { EPOCH = 5 };
 

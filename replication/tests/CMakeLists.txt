@@ -1,0 +1,1 @@
+# The tests of the replication layer. They use the helpers and the functions of tests/.

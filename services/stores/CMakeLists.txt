@@ -1,2 +1,0 @@
-# The part of libhenge. cmake/stores.cmake builds the other files into libhenge-stores.
-henge_room(stores SOURCES envelope.c file_store.c store_worker.c LINK base)
