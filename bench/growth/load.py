@@ -8,9 +8,9 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from harness.bridged import CLIENT_PORT
-from harness.resp import Client, Error
-from harness.waiting import until
+from tests.harness.bridged import CLIENT_PORT
+from tests.harness.resp import Client, Error
+from tests.harness.waiting import until
 
 # Returns a command, and a function that checks its reply.
 Commands = Callable[[random.Random], tuple[str, Callable[[Any], bool]]]

@@ -18,10 +18,10 @@ from pathlib import Path
 from typing import Any, Optional
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.daemons import Daemon  # noqa: E402
-from harness.namespaces import create_bridge, pin_neighbors  # noqa: E402
-from harness.process import ignore_inherited_settings  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness.daemons import Daemon  # noqa: E402
+from tests.harness.namespaces import create_bridge, pin_neighbors  # noqa: E402
+from tests.harness.process import ignore_inherited_settings  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 from stability_requests import REPLICAS, failed_share  # noqa: E402
 
 PORT = 7946

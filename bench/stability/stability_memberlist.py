@@ -4,7 +4,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from harness import ROOT
+from tests.harness import ROOT
 from stability_cases import WRONG_RINGS, Case, Figure
 
 GO_PATH = Path("/usr/share/gocode")

@@ -14,9 +14,9 @@ from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.daemons import request  # noqa: E402
-from harness.namespaces import create_bridge  # noqa: E402
-from harness.process import ignore_inherited_settings  # noqa: E402
+from tests.harness.daemons import request  # noqa: E402
+from tests.harness.namespaces import create_bridge  # noqa: E402
+from tests.harness.process import ignore_inherited_settings  # noqa: E402
 from stability_daemons import SAMPLE_S, Member, Plan, cut, form  # noqa: E402
 from stability_requests import copies_moved, failed_share, host_of  # noqa: E402
 

@@ -9,8 +9,8 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from harness.kv import KvCluster, Member
-from harness.waiting import until
+from tests.harness.kv import KvCluster, Member
+from tests.harness.waiting import until
 import preload
 import systems
 

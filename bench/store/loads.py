@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from harness import ROOT
+from tests.harness import ROOT
 
 INTERVAL_MS = 100
 DURATION_MS_MAX = 24 * 3600 * 1000

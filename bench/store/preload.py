@@ -9,8 +9,8 @@ import signal
 import subprocess
 from pathlib import Path
 
-from harness import ROOT
-from harness.kv import KvCluster
+from tests.harness import ROOT
+from tests.harness.kv import KvCluster
 
 PROGRAM = ROOT / "build/release/bench/bench_rocks"
 

@@ -54,9 +54,9 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any, Optional
 
-from harness.delay import delay_links
-from harness.resp import Client
-from harness.waiting import until
+from tests.harness.delay import delay_links
+from tests.harness.resp import Client
+from tests.harness.waiting import until
 from loads import UNUSED, Load, Window, Workload
 from systems import key_name
 from testbed import MIB, Peaks, Testbed

@@ -30,12 +30,12 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Optional
 
-from harness.etcd import EtcdCluster
-from harness.kv import KvCluster, KvProcess, Member
-from harness.ports import free_port
-from harness.process import LOOPBACK, Process
-from harness.redis_servers import MASTER_SLOTS, SLOTS, RedisServers
-from harness.waiting import wait_for
+from tests.harness.etcd import EtcdCluster
+from tests.harness.kv import KvCluster, KvProcess, Member
+from tests.harness.ports import free_port
+from tests.harness.process import LOOPBACK, Process
+from tests.harness.redis_servers import MASTER_SLOTS, SLOTS, RedisServers
+from tests.harness.waiting import wait_for
 
 SETTLE_S = 30
 LMDB_TRANSACTION_OFFSET = 144  # in each of the two meta pages, on a 64-bit machine

@@ -10,10 +10,10 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, Optional
 
-from harness.bridged import BridgedCluster, BridgedMember
-from harness.etcd import EtcdCluster
-from harness.namespaces import heal, partition
-from harness.waiting import until
+from tests.harness.bridged import BridgedCluster, BridgedMember
+from tests.harness.etcd import EtcdCluster
+from tests.harness.namespaces import heal, partition
+from tests.harness.waiting import until
 from loads import Load, Workload
 import systems
 

@@ -18,8 +18,8 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.process import Process, henge_variables  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.process import Process, henge_variables  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 from release import build_release, libraries_of  # noqa: E402
 
 TOP = Path(__file__).resolve().parents[2]

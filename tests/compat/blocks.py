@@ -9,7 +9,7 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.kv import KvCluster  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
 from release import build_release  # noqa: E402
 
 KEYS = [f"key{number}" for number in range(30)]

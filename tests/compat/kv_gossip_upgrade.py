@@ -15,8 +15,8 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.kv import KvCluster  # noqa: E402
-from harness.linearizability import violations  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.linearizability import violations  # noqa: E402
 from kv_upgrade import Load  # noqa: E402
 from release import build_release  # noqa: E402
 

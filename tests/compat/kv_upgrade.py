@@ -17,10 +17,10 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.kv import KvCluster  # noqa: E402
-from harness.linearizability import violations  # noqa: E402
-from harness.resp import Client, Error  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.linearizability import violations  # noqa: E402
+from tests.harness.resp import Client, Error  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 from release import build_release, check_libraries, libraries_of  # noqa: E402
 
 CLIENTS, HOT_KEYS = 4, 4

@@ -11,8 +11,8 @@ from pathlib import Path
 TOP = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(TOP), str(TOP / "tests/integration/quorum")]
 from clients import Client, Clients  # noqa: E402
-from harness.namespaces import enter_bridged_network  # noqa: E402
-from harness.process import logs_on_failure  # noqa: E402
+from tests.harness.namespaces import enter_bridged_network  # noqa: E402
+from tests.harness.process import logs_on_failure  # noqa: E402
 from members import Member, settle  # noqa: E402
 from release import build_release  # noqa: E402
 

@@ -10,9 +10,9 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.kv import KvCluster  # noqa: E402
-from harness.resp import encode  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.resp import encode  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 from release import build_release, check_libraries, libraries_of  # noqa: E402
 
 KEYS = 1200

@@ -12,10 +12,10 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.ports import free_port  # noqa: E402
-from harness.process import Process, ignore_inherited_settings  # noqa: E402
-from harness.resp import Client  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.ports import free_port  # noqa: E402
+from tests.harness.process import Process, ignore_inherited_settings  # noqa: E402
+from tests.harness.resp import Client  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 from release import build_release  # noqa: E402
 
 SIZES = [1, 512, 513, 70000]

@@ -13,8 +13,8 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.daemons import Daemon, request  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.daemons import Daemon, request  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 MEMBERS = 4
 CHOOSING_S = 2  # several times what a member that chose its tokens would need

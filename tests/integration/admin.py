@@ -17,11 +17,11 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness import ROOT, web  # noqa: E402
-from harness.daemons import henge  # noqa: E402
-from harness.kv import KvCluster  # noqa: E402
-from harness.process import Process, henge_variables  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness import ROOT, web  # noqa: E402
+from tests.harness.daemons import henge  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.process import Process, henge_variables  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 
 APPLICATION, KV = map(os.path.abspath, sys.argv[1:3])
 MANIFEST = (ROOT / "replication/examples/kv/deploy/kubernetes.yaml").read_text()

@@ -14,8 +14,8 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[1]))
-from harness import TOOLS  # noqa: E402
-from harness.waiting import wait_for  # noqa: E402
+from tests.harness import TOOLS  # noqa: E402
+from tests.harness.waiting import wait_for  # noqa: E402
 
 STORE = shlex.quote(sys.argv[1]) + " $BENCH_IP:18000"
 HENGED = shlex.quote(f"{TOOLS}/henged")

@@ -17,11 +17,11 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness import TOOLS  # noqa: E402
-from harness.namespaces import (BRIDGE_PROBE, create_bridge, create_host,  # noqa: E402
-                                enter_namespaces, shell)
-from harness.skipping import require_programs  # noqa: E402
-from harness.waiting import PATIENCE_S, until, wait_for  # noqa: E402
+from tests.harness import TOOLS  # noqa: E402
+from tests.harness.namespaces import (BRIDGE_PROBE, create_bridge, create_host,  # noqa: E402
+                                      enter_namespaces, shell)
+from tests.harness.skipping import require_programs  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until, wait_for  # noqa: E402
 
 RANKS = 4
 SMALL = 14  # not divisible by RANKS

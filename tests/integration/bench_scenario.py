@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness import TOOLS  # noqa: E402
-from harness.waiting import wait_for  # noqa: E402
+from tests.harness import TOOLS  # noqa: E402
+from tests.harness.waiting import wait_for  # noqa: E402
 
 HENGE = f"{TOOLS}/henge"
 BENCH = [HENGE, "bench", "cluster", "--idle", "1", "--threads", "1", "--json"]

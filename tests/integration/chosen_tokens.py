@@ -8,7 +8,7 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.daemons import DaemonTest  # noqa: E402
+from tests.harness.daemons import DaemonTest  # noqa: E402
 
 
 class ChosenTokens(DaemonTest):

@@ -17,9 +17,9 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness import TOOLS  # noqa: E402
-from harness.skipping import skip  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness import TOOLS  # noqa: E402
+from tests.harness.skipping import skip  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 BIN = Path(TOOLS)
 DEADLINE_S = 120

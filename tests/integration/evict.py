@@ -10,9 +10,9 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness import TOOLS  # noqa: E402
-from harness.daemons import henge  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness import TOOLS  # noqa: E402
+from tests.harness.daemons import henge  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 HENGE = f"{TOOLS}/henge"
 REFUSAL = "cannot reach a majority"

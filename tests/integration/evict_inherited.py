@@ -6,8 +6,8 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.daemons import DaemonTest  # noqa: E402
-from harness.namespaces import enter_namespaces  # noqa: E402
+from tests.harness.daemons import DaemonTest  # noqa: E402
+from tests.harness.namespaces import enter_namespaces  # noqa: E402
 
 HISTORY_MAX = 1024  # FORMER_MEMBERS_MAX
 

@@ -9,7 +9,7 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.daemons import DaemonTest, henge  # noqa: E402
+from tests.harness.daemons import DaemonTest, henge  # noqa: E402
 
 INSTALLER = sys.argv.pop(1)
 

@@ -11,9 +11,9 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
-from harness import TOOLS  # noqa: E402
-from harness.daemons import DaemonTest  # noqa: E402
-from harness.process import Process  # noqa: E402
+from tests.harness import TOOLS  # noqa: E402
+from tests.harness.daemons import DaemonTest  # noqa: E402
+from tests.harness.process import Process  # noqa: E402
 
 KEYS = "abcdefghijklmnopqrstuvwxyz"  # of one byte each, so that they need no framing
 MAIN = r"""

@@ -10,8 +10,8 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.daemons import DEADLINE_S, DaemonTest  # noqa: E402
-from harness.process import Process  # noqa: E402
+from tests.harness.daemons import DEADLINE_S, DaemonTest  # noqa: E402
+from tests.harness.process import Process  # noqa: E402
 
 
 def process_state(pid):

@@ -16,8 +16,8 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness import TOOLS  # noqa: E402
-from harness.daemons import DEADLINE_S, DaemonTest  # noqa: E402
+from tests.harness import TOOLS  # noqa: E402
+from tests.harness.daemons import DEADLINE_S, DaemonTest  # noqa: E402
 
 CLIENTS = 320  # more than the server keeps
 REQUEST = b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n"

@@ -10,11 +10,11 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness import ROOT, TOOLS  # noqa: E402
-from harness.daemons import Daemon  # noqa: E402
-from harness.namespaces import enter_namespaces  # noqa: E402
-from harness.process import Process  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness import ROOT, TOOLS  # noqa: E402
+from tests.harness.daemons import Daemon  # noqa: E402
+from tests.harness.namespaces import enter_namespaces  # noqa: E402
+from tests.harness.process import Process  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 BIN = Path(TOOLS)
 PYTHON = """import henge, os, sys

@@ -13,10 +13,10 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.daemons import Daemon  # noqa: E402
-from harness.namespaces import enter_bridged_network, heal, partition, shell  # noqa: E402
-from harness.process import logs_on_failure  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness.daemons import Daemon  # noqa: E402
+from tests.harness.namespaces import enter_bridged_network, heal, partition, shell  # noqa: E402
+from tests.harness.process import logs_on_failure  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 
 CONFIRMATION_S = 7  # a new owner becomes a voter after five probe periods
 PARTITION_MIN_S = 16

@@ -13,12 +13,12 @@ import threading
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.bridged import CLIENT_PORT, engine  # noqa: E402
-from harness.namespaces import enter_namespaces, shell  # noqa: E402
-from harness.process import Process, henge_variables  # noqa: E402
-from harness.resp import Client, Error  # noqa: E402
-from harness.skipping import skip  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.bridged import CLIENT_PORT, engine  # noqa: E402
+from tests.harness.namespaces import enter_namespaces, shell  # noqa: E402
+from tests.harness.process import Process, henge_variables  # noqa: E402
+from tests.harness.resp import Client, Error  # noqa: E402
+from tests.harness.skipping import skip  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 FS_IOC_SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2
 WRITERS, KEYS, WRITES = 4, 25, 300

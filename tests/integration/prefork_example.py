@@ -10,10 +10,10 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
-from harness import TOOLS  # noqa: E402
-from harness.daemons import DEADLINE_S, DaemonTest  # noqa: E402
-from harness.ports import free_port  # noqa: E402
-from harness.process import Process  # noqa: E402
+from tests.harness import TOOLS  # noqa: E402
+from tests.harness.daemons import DEADLINE_S, DaemonTest  # noqa: E402
+from tests.harness.ports import free_port  # noqa: E402
+from tests.harness.process import Process  # noqa: E402
 
 EXAMPLE = sys.argv.pop(1)
 KEYS = [f"user:{i}" for i in range(30)]

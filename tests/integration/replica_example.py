@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Runs replication/examples/replica.c as its comment describes: three processes, a crash, a restart, a
-graceful stop, and the operator's commands.
+"""Runs replication/examples/replica.c as its comment describes: three processes, a crash,
+a restart, a graceful stop, and the operator's commands.
 
 Usage: replica_example.py EXAMPLE"""
 import os
@@ -10,9 +10,9 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.ports import free_port  # noqa: E402
-from harness.process import Process, henge_variables  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.ports import free_port  # noqa: E402
+from tests.harness.process import Process, henge_variables  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 EXAMPLE = sys.argv[1]
 KEYS = [f"key{i}" for i in range(30)]

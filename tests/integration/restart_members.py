@@ -8,10 +8,10 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.daemons import Daemon, henge  # noqa: E402
-from harness.ports import free_port  # noqa: E402
-from harness.process import logs_on_failure  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.daemons import Daemon, henge  # noqa: E402
+from tests.harness.ports import free_port  # noqa: E402
+from tests.harness.process import logs_on_failure  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 running = {}
 ADDRESSES = {name: f"127.0.0.1:{free_port()}" for name in ("n1", "n2", "n3", "r1", "r2")}

@@ -16,9 +16,9 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness import ROOT, TOOLS  # noqa: E402
-from harness.skipping import skip  # noqa: E402
-from harness.waiting import wait_for  # noqa: E402
+from tests.harness import ROOT, TOOLS  # noqa: E402
+from tests.harness.skipping import skip  # noqa: E402
+from tests.harness.waiting import wait_for  # noqa: E402
 
 PACKAGING = ROOT / "packaging"
 PATIENCE_S = 60

@@ -11,10 +11,10 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness import ROOT, TOOLS  # noqa: E402
-from harness.daemons import DaemonTest, henge  # noqa: E402
-from harness.ports import free_port  # noqa: E402
-from harness.web import get  # noqa: E402
+from tests.harness import ROOT, TOOLS  # noqa: E402
+from tests.harness.daemons import DaemonTest, henge  # noqa: E402
+from tests.harness.ports import free_port  # noqa: E402
+from tests.harness.web import get  # noqa: E402
 
 os.environ.setdefault("HENGE_LIBRARY", str(Path(TOOLS).parent / "libhenge.so.0"))
 sys.path.insert(0, str(ROOT / "bindings/python"))

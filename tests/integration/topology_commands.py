@@ -10,8 +10,8 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness import TOOLS  # noqa: E402
-from harness.daemons import DEADLINE_S, DaemonTest  # noqa: E402
+from tests.harness import TOOLS  # noqa: E402
+from tests.harness.daemons import DEADLINE_S, DaemonTest  # noqa: E402
 
 
 def run(*words):

@@ -25,10 +25,10 @@ import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
 import many_members
-from harness import browser as webdriver
-from harness.kv import KvCluster
-from harness.skipping import require_programs
-from harness.waiting import wait_for
+from tests.harness import browser as webdriver
+from tests.harness.kv import KvCluster
+from tests.harness.skipping import require_programs
+from tests.harness.waiting import wait_for
 
 BIN = os.environ["HENGE_BIN"]
 DEADLINE_S = 60

@@ -5,7 +5,7 @@ import random
 import threading
 import time
 
-from harness.resp import Error
+from tests.harness.resp import Error
 
 HOT_KEYS = 10
 # The checker's cost doubles with each operation whose outcome is unknown.

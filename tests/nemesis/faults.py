@@ -3,8 +3,8 @@ import itertools
 import signal
 import time
 
-from harness.namespaces import drop, heal
-from harness.waiting import until
+from tests.harness.namespaces import drop, heal
+from tests.harness.waiting import until
 import gray
 import mistakes
 

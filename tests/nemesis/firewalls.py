@@ -6,9 +6,9 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.bridged import BridgedCluster, BridgedMember, Monitor  # noqa: E402
-from harness.namespaces import drop, enter_bridged_network, heal  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.bridged import BridgedCluster, BridgedMember, Monitor  # noqa: E402
+from tests.harness.namespaces import drop, enter_bridged_network, heal  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 KEYS = [f"key{number}" for number in range(40)]
 

@@ -6,8 +6,8 @@ import contextlib
 import os
 import threading
 
-from harness.namespaces import drop, heal, shell
-from harness.waiting import until
+from tests.harness.namespaces import drop, heal, shell
+from tests.harness.waiting import until
 
 TCP = "ip protocol tcp"
 LARGE_VALUE = "x" * 4000

@@ -13,10 +13,10 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.bridged import BridgedCluster, Monitor  # noqa: E402
-from harness.namespaces import create_bridge, isolated, require_namespaces  # noqa: E402
-from harness.process import logs_on_failure  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.bridged import BridgedCluster, Monitor  # noqa: E402
+from tests.harness.namespaces import create_bridge, isolated, require_namespaces  # noqa: E402
+from tests.harness.process import logs_on_failure  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 import gray  # noqa: E402
 
 RESUME_TARGET_S, NAMED_TARGET_S = 10, 30

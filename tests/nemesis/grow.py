@@ -14,10 +14,10 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.etcd import EtcdCluster  # noqa: E402
-from harness.kv import KvCluster, unsettled  # noqa: E402
-from harness.process import logs_on_failure  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.etcd import EtcdCluster  # noqa: E402
+from tests.harness.kv import KvCluster, unsettled  # noqa: E402
+from tests.harness.process import logs_on_failure  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 from ledger import Ledger, note  # noqa: E402
 
 REBOOT_S = 3  # for how long a member stays down

@@ -6,8 +6,8 @@ import random
 import threading
 import time
 
-from harness.resp import Client, Error
-from harness.waiting import until
+from tests.harness.resp import Client, Error
+from tests.harness.waiting import until
 
 WRITERS = 4
 OPERATIONS_PER_CONNECTION = 50

@@ -11,7 +11,7 @@ import time
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from harness.resp import Error
+from tests.harness.resp import Error
 
 CLIENTS = 20
 # A long-lived lock survives a failover, so one that the failover loses shows as an overlap.

@@ -10,9 +10,9 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.bridged import BridgedCluster, Monitor, engine  # noqa: E402
-from harness.namespaces import drop, enter_bridged_network, heal, shell  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness.bridged import BridgedCluster, Monitor, engine  # noqa: E402
+from tests.harness.namespaces import drop, enter_bridged_network, heal, shell  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 import gray  # noqa: E402
 
 VALUE = "x" * 4000

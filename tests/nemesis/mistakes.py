@@ -4,7 +4,7 @@ import os
 import shutil
 import time
 
-from harness.waiting import until
+from tests.harness.waiting import until
 
 CHECKPOINT_S = 20  # at most, for the coordinator to record that a member has synced an epoch
 

@@ -19,9 +19,9 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.kv import KvCluster, unsettled  # noqa: E402
-from harness.process import logs_on_failure  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.kv import KvCluster, unsettled  # noqa: E402
+from tests.harness.process import logs_on_failure  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 from ledger import Ledger, note  # noqa: E402
 
 MEMBERS = 4

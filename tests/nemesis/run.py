@@ -33,11 +33,12 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.bridged import BridgedCluster, BridgedMember, OperatedMember, engine  # noqa: E402
-from harness.linearizability import violations  # noqa: E402
-from harness.namespaces import enter_bridged_network  # noqa: E402
-from harness.process import logs_on_failure  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.bridged import (BridgedCluster, BridgedMember, OperatedMember,  # noqa: E402
+                                   engine)
+from tests.harness.linearizability import violations  # noqa: E402
+from tests.harness.namespaces import enter_bridged_network  # noqa: E402
+from tests.harness.process import logs_on_failure  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 import faults  # noqa: E402
 import locks  # noqa: E402
 import upgrade  # noqa: E402

@@ -14,7 +14,7 @@ from typing import Any
 import limits
 import redis
 
-from harness.etcd import Certificates
+from tests.harness.etcd import Certificates
 from locks import LIFETIMES_MS, Hold, Locks
 
 LIMIT = 20

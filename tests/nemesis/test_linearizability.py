@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.linearizability import execute, first_violation  # noqa: E402
+from tests.harness.linearizability import execute, first_violation  # noqa: E402
 
 
 def op(name, argument, result, start, end, outcome="ok"):

@@ -4,9 +4,9 @@ import os
 import signal
 import time
 
-from harness.missed import has_stored, miss_write
-from harness.namespaces import heal, partition
-from harness.waiting import PATIENCE_S, until
+from tests.harness.missed import has_stored, miss_write
+from tests.harness.namespaces import heal, partition
+from tests.harness.waiting import PATIENCE_S, until
 import faults
 
 # The others change the members, or need behavior that the earlier release lacks.

@@ -7,7 +7,7 @@ import collections
 import random
 from typing import Any
 
-from harness.resp import Error
+from tests.harness.resp import Error
 from locks import Contenders
 
 KEYS = 4

@@ -14,12 +14,12 @@ from pathlib import Path
 import yaml
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness import ROOT  # noqa: E402
-from harness.namespaces import enter_bridged_network  # noqa: E402
-from harness.resp import Client  # noqa: E402
-from harness.skipping import require_programs  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
-from harness.web import get  # noqa: E402
+from tests.harness import ROOT  # noqa: E402
+from tests.harness.namespaces import enter_bridged_network  # noqa: E402
+from tests.harness.resp import Client  # noqa: E402
+from tests.harness.skipping import require_programs  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness.web import get  # noqa: E402
 from engines import Buildah, Replay, output  # noqa: E402
 from manifests import compose_up, kubernetes_apply, kubernetes_pods  # noqa: E402
 from project import Container, Project  # noqa: E402

@@ -8,8 +8,8 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness import ROOT  # noqa: E402
-from harness.skipping import require_programs  # noqa: E402
+from tests.harness import ROOT  # noqa: E402
+from tests.harness.skipping import require_programs  # noqa: E402
 
 require_programs("promtool")
 text = (ROOT / "packaging/prometheus/dashboard.json").read_text()

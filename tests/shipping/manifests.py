@@ -5,8 +5,8 @@ import subprocess
 import yaml
 
 from engines import new_directory
-from harness.waiting import until
-from harness.web import get
+from tests.harness.waiting import until
+from tests.harness.web import get
 from project import Container
 
 COMPOSE_KEYS = {"image", "build", "hostname", "entrypoint", "command", "environment", "volumes",

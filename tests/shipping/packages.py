@@ -8,12 +8,12 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness import ROOT  # noqa: E402
-from harness.namespaces import enter_namespaces, shell  # noqa: E402
-from harness.process import Process, ignore_inherited_settings, logs_on_failure  # noqa: E402
-from harness.resp import Client  # noqa: E402
-from harness.skipping import require_programs  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness import ROOT  # noqa: E402
+from tests.harness.namespaces import enter_namespaces, shell  # noqa: E402
+from tests.harness.process import Process, ignore_inherited_settings, logs_on_failure  # noqa: E402
+from tests.harness.resp import Client  # noqa: E402
+from tests.harness.skipping import require_programs  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 from engines import output, overlay  # noqa: E402
 
 CHANGELOG = (ROOT / "CHANGELOG.md").read_bytes()  # the overlay may not contain the checkout

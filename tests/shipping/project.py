@@ -6,9 +6,9 @@ import subprocess
 from pathlib import Path
 
 from engines import new_directory, output
-from harness.namespaces import shell
-from harness.process import Process
-from harness.waiting import PATIENCE_S, until
+from tests.harness.namespaces import shell
+from tests.harness.process import Process
+from tests.harness.waiting import PATIENCE_S, until
 
 NUMBERS = itertools.count(1)
 

@@ -7,7 +7,7 @@ import re
 import subprocess
 import sys
 
-from harness import ROOT
+from tests.harness import ROOT
 
 STATUSES = re.findall(r"^    HENGE_(\w+)", (ROOT / "include/henge/status.h").read_text(), re.M)
 RECORD_BYTES_MAX = 1000000

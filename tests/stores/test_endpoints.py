@@ -8,9 +8,9 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.etcd import Certificates  # noqa: E402
-from harness.skipping import require_programs  # noqa: E402
-from harness.waiting import wait_for  # noqa: E402
+from tests.harness.etcd import Certificates  # noqa: E402
+from tests.harness.skipping import require_programs  # noqa: E402
+from tests.harness.waiting import wait_for  # noqa: E402
 from conformance import Driver, expect, write_file  # noqa: E402
 from stub_server import StubServer  # noqa: E402
 

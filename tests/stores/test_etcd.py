@@ -5,9 +5,9 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.etcd import Certificates, EtcdCluster  # noqa: E402
-from harness.skipping import require_programs  # noqa: E402
-from harness.waiting import wait_for  # noqa: E402
+from tests.harness.etcd import Certificates, EtcdCluster  # noqa: E402
+from tests.harness.skipping import require_programs  # noqa: E402
+from tests.harness.waiting import wait_for  # noqa: E402
 from conformance import (  # noqa: E402
     SECRET, Driver, check_conformance, check_corruption, expect, race, replace, write_file)
 from proxy import Proxy, check_traffic  # noqa: E402

@@ -15,11 +15,11 @@ from pathlib import Path
 import yaml
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness import ROOT  # noqa: E402
-from harness.etcd import Certificates, EtcdCluster  # noqa: E402
-from harness.ports import free_port  # noqa: E402
-from harness.skipping import require_programs  # noqa: E402
-from harness.waiting import wait_for  # noqa: E402
+from tests.harness import ROOT  # noqa: E402
+from tests.harness.etcd import Certificates, EtcdCluster  # noqa: E402
+from tests.harness.ports import free_port  # noqa: E402
+from tests.harness.skipping import require_programs  # noqa: E402
+from tests.harness.waiting import wait_for  # noqa: E402
 from conformance import (  # noqa: E402
     SECRET, Driver, check_conformance, check_corruption, expect, replace, write_file)
 from proxy import Proxy, check_traffic  # noqa: E402
@@ -104,7 +104,8 @@ def apply_manifest(api):
 
 def check_kv_manifest(api):
     """The server accepts it, and its service account may update the ConfigMap that kv is given."""
-    items = list(yaml.safe_load_all((ROOT / "replication/examples/kv/deploy/kubernetes.yaml").read_text()))
+    manifest = ROOT / "replication/examples/kv/deploy/kubernetes.yaml"
+    items = list(yaml.safe_load_all(manifest.read_text()))
     for item in items:
         api.create(item)
     pod = items[-1]["spec"]["template"]["spec"]

@@ -12,10 +12,10 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.daemons import henge  # noqa: E402
-from harness.namespaces import drop, enter_bridged_network, heal  # noqa: E402
-from harness.process import logs_on_failure  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.daemons import henge  # noqa: E402
+from tests.harness.namespaces import drop, enter_bridged_network, heal  # noqa: E402
+from tests.harness.process import logs_on_failure  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 from members import Kv  # noqa: E402
 
 LARGE_WRITES = [f"set key{number} {'x' * 4000}" for number in range(12)]

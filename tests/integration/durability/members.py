@@ -3,8 +3,8 @@ import array
 import os
 import subprocess
 
-from harness.process import Process, henge_variables
-from harness.resp import Client, parse_info
+from tests.harness.process import Process, henge_variables
+from tests.harness.resp import Client, parse_info
 
 
 class Store(Process):

@@ -17,11 +17,11 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.daemons import henge  # noqa: E402
-from harness.namespaces import enter_bridged_network, heal, partition  # noqa: E402
-from harness.process import logs_on_failure  # noqa: E402
-from harness.resp import Client, Error  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.daemons import henge  # noqa: E402
+from tests.harness.namespaces import enter_bridged_network, heal, partition  # noqa: E402
+from tests.harness.process import logs_on_failure  # noqa: E402
+from tests.harness.resp import Client, Error  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 from members import Kv  # noqa: E402
 from writers import Writer  # noqa: E402
 

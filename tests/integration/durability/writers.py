@@ -3,8 +3,8 @@ import contextlib
 import threading
 import time
 
-from harness.resp import Client, Error
-from harness.waiting import until
+from tests.harness.resp import Client, Error
+from tests.harness.waiting import until
 
 BATCH = 20
 PAUSE_S = 0.2

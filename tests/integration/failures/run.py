@@ -18,8 +18,8 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.namespaces import isolated, require_namespaces  # noqa: E402
-from harness.process import print_logs  # noqa: E402
+from tests.harness.namespaces import isolated, require_namespaces  # noqa: E402
+from tests.harness.process import print_logs  # noqa: E402
 import alerts  # noqa: E402
 from scenarios import READY, SCENARIOS, UNHARMED, UNREADY, UNREADY_ON_REQUEST  # noqa: E402
 from testbed import Testbed  # noqa: E402

@@ -9,7 +9,7 @@ import shutil
 import signal
 import time
 
-from harness.namespaces import drop, heal, partition, shell
+from tests.harness.namespaces import drop, heal, partition, shell
 from testbed import await_condition, create_key
 
 SCENARIOS = {}

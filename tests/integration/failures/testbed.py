@@ -2,10 +2,10 @@
 import json
 import threading
 
-from harness import web
-from harness.daemons import Daemon, henge
-from harness.namespaces import create_bridge, pin_neighbors, shell
-from harness.waiting import wait_for
+from tests.harness import web
+from tests.harness.daemons import Daemon, henge
+from tests.harness.namespaces import create_bridge, pin_neighbors, shell
+from tests.harness.waiting import wait_for
 
 HOSTS_MAX = 12
 

@@ -17,11 +17,11 @@ from pathlib import Path
 from urllib.request import urlopen
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness import ROOT  # noqa: E402
-from harness.etcd import Certificates  # noqa: E402
-from harness.kv import KvCluster, ProtectedCluster  # noqa: E402
-from harness.resp import Client  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness import ROOT  # noqa: E402
+from tests.harness.etcd import Certificates  # noqa: E402
+from tests.harness.kv import KvCluster, ProtectedCluster  # noqa: E402
+from tests.harness.resp import Client  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 
 NOAUTH = "-NOAUTH Authentication required."
 WRONGPASS = "-WRONGPASS invalid username-password pair or user is disabled."
@@ -85,8 +85,9 @@ def check_transport(member):
 
 def check_migrate(cluster, member):
     def migrate(action, *options, password=USER_PASSWORD, **streams):
-        return subprocess.run([ROOT / "replication/examples/kv/migrate", action, f"127.0.0.1:{member.port}",
-                               "--tls", "--user=app", *options], capture_output=True,
+        return subprocess.run([ROOT / "replication/examples/kv/migrate", action,
+                               f"127.0.0.1:{member.port}", "--tls", "--user=app", *options],
+                              capture_output=True,
                               env=os.environ | {"REDISCLI_AUTH": password}, **streams)
     trust = f"--cacert={cluster.certificates.ca}"
     assert b"WRONGPASS" in migrate("export", trust, password="wrong").stderr

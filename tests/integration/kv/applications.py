@@ -14,8 +14,8 @@ import urllib.request
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 
 APPLICATION = """
 const client = require("redis").createClient({url: "redis://127.0.0.1:" + process.argv[1]});

@@ -9,9 +9,9 @@ import threading
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.daemons import henge  # noqa: E402
-from harness.kv import KvCluster  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.daemons import henge  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 
 class Writer(threading.Thread):

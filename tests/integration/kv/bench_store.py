@@ -11,8 +11,8 @@ import threading
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness import ROOT  # noqa: E402
-from harness.ports import free_port  # noqa: E402
+from tests.harness import ROOT  # noqa: E402
+from tests.harness.ports import free_port  # noqa: E402
 
 BUILD = sys.argv[1]
 KEYS = 30

@@ -17,9 +17,9 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster  # noqa: E402
-from harness.resp import parse_info  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.resp import parse_info  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 
 KEYS, CHANGES = 1000, 100
 SIZES = [10] * 60 + [100] * 30 + [1000] * 8 + [5000, 20000]

@@ -10,9 +10,9 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster  # noqa: E402
-from harness.resp import encode  # noqa: E402
-from harness.waiting import PATIENCE_S  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.resp import encode  # noqa: E402
+from tests.harness.waiting import PATIENCE_S  # noqa: E402
 
 OK, QUEUED, ERROR = rb"\+OK", rb"\+QUEUED", rb"-ERR [^\r]*"
 PROPERTIES = rb"\r\n(\$\d+\r\n[^\r]*\r\n)+\$5\r\nproto\r\n:%d\r\n.*?modules\r\n\*0"

@@ -11,9 +11,9 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster  # noqa: E402
-from harness.resp import Error  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.resp import Error  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 LATER = 4 * 10**12  # in Unix milliseconds
 VALUE_MAX = 16 << 20

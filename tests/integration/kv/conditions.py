@@ -14,10 +14,10 @@ from urllib.error import HTTPError
 from urllib.request import urlopen
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.etcd import Certificates  # noqa: E402
-from harness.kv import KvCluster  # noqa: E402
-from harness.resp import Client  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness.etcd import Certificates  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.resp import Client  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 
 DAY = 24 * 3600
 OPTIONS = {"logged": True, "controlled": True, "TOPOLOGY_REPLICAS": 1, "HTTP": "127.0.0.1:0"}

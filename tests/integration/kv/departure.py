@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster, Member  # noqa: E402
-from harness.resp import Client  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.kv import KvCluster, Member  # noqa: E402
+from tests.harness.resp import Client  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 IDLE_S, LIMIT_S = 1.9, 4.9  # those of departure.c, less its resolution
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""deployment.py PROGRAM restart|alerts: runs replication/examples/kv/deploy, with this test as systemd.
+"""deployment.py PROGRAM restart|alerts: runs kv's example deployment, with this test as systemd.
 
 Five kv members and three etcd members with TLS and authentication share a private network. Each
 machine has a directory that stands in for /etc, /run and /var. `alerts` runs a real Prometheus with
@@ -18,11 +18,11 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness import ROOT, TOOLS, web  # noqa: E402
-from harness.kv import STALL_MS, KvProcess, Load  # noqa: E402
-from harness.namespaces import enter_namespaces  # noqa: E402
-from harness.process import Process  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness import ROOT, TOOLS, web  # noqa: E402
+from tests.harness.kv import STALL_MS, KvProcess, Load  # noqa: E402
+from tests.harness.namespaces import enter_namespaces  # noqa: E402
+from tests.harness.process import Process  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 
 DEPLOY = ROOT / "replication/examples/kv/deploy"
 BASE = {"PATH": f"{TOOLS}:{os.environ['PATH']}"} | {

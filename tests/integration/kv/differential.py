@@ -16,9 +16,9 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster  # noqa: E402
-from harness.redis_servers import RedisServers  # noqa: E402
-from harness.resp import Client, encode  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.redis_servers import RedisServers  # noqa: E402
+from tests.harness.resp import Client, encode  # noqa: E402
 
 MOST = 2**63 - 1
 KEYS = [b"", b"a\r\nb", b"\0\x7f", b"[x]", b"a*", b"a-", b"\\", b"{tag}1", b"{tag}2", b"k" * 300,

@@ -13,9 +13,9 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster  # noqa: E402
-from harness.namespaces import enter_namespaces, shell  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.namespaces import enter_namespaces, shell  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 BURST = 50
 

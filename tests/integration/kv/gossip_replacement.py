@@ -7,8 +7,8 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 with tempfile.TemporaryDirectory(prefix="henge-kv.") as directory, \
         KvCluster(os.path.abspath(sys.argv[1]), directory, controlled=True, TOPOLOGY_STORE=None,

@@ -8,8 +8,8 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 GOSSIP = {"TOPOLOGY_STORE": None, "TOPOLOGY_INIT_MEMBERS": 0, "SUSPICION_TOLERANCE_MS": 2000}
 

@@ -7,8 +7,8 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster, ProtectedCluster  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness.kv import KvCluster, ProtectedCluster  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 
 IS_ROCKS = "rocks" in Path(sys.argv[1]).name
 PAIRS, VALUE = 100, "x" * 100000  # more than the sockets' buffers hold

@@ -13,9 +13,9 @@ from pathlib import Path
 from urllib.request import urlopen
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster  # noqa: E402
-from harness.ports import free_port  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.ports import free_port  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 
 NODE = """
 const assert = require("assert"), [name, url] = process.argv.slice(1);

@@ -10,9 +10,9 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT))
-from harness.kv import KvCluster  # noqa: E402
-from harness.waiting import until, wait_for  # noqa: E402
-from harness.web import fetch  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.waiting import until, wait_for  # noqa: E402
+from tests.harness.web import fetch  # noqa: E402
 
 KEYS = 500
 HOT = b'secret\x00\xff\x1b"\\' + b"x" * 200

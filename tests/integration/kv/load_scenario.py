@@ -22,11 +22,11 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT))
-from harness.browser import Browser  # noqa: E402
-from harness.kv import KvCluster  # noqa: E402
-from harness.namespaces import enter_namespaces, shell  # noqa: E402
-from harness.waiting import until  # noqa: E402
-from harness.web import get  # noqa: E402
+from tests.harness.browser import Browser  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.namespaces import enter_namespaces, shell  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
+from tests.harness.web import get  # noqa: E402
 
 SLOW, HOT, FULL = "kv-1", "kv-3", "kv-4"
 KEYS, DISK_MIB, PROMETHEUS_PORT = 50000, 512, 9090

@@ -10,8 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 MIB = 2**20
 VALUE = "v" * 16 * MIB

@@ -14,10 +14,10 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness import ROOT  # noqa: E402
-from harness.kv import KvCluster, unsettled  # noqa: E402
-from harness.redis_servers import RedisServers  # noqa: E402
-from harness.resp import Client, encode  # noqa: E402
+from tests.harness import ROOT  # noqa: E402
+from tests.harness.kv import KvCluster, unsettled  # noqa: E402
+from tests.harness.redis_servers import RedisServers  # noqa: E402
+from tests.harness.resp import Client, encode  # noqa: E402
 
 MIGRATE = [sys.executable, ROOT / "replication/examples/kv/migrate"]
 LATER = 4 * 10**12  # in Unix milliseconds

@@ -9,7 +9,7 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
 
 
 def apply(values, name, key, value=None):

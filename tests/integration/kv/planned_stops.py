@@ -9,9 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster  # noqa: E402
-from harness.resp import Client  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.resp import Client  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 
 SHARDS = {"KV_SHARDS": "2"} if "rocks" in Path(sys.argv[1]).name else {}
 CLIENTS, BATCHES_MAX = 6, 10**6

@@ -10,9 +10,9 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster  # noqa: E402
-from harness.process import print_logs  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.process import print_logs  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 FILES_MAX = 256
 VALUES = {f"key{number}": str(number) for number in range(100)}

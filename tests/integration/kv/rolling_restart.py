@@ -12,9 +12,9 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster, Member  # noqa: E402
-from harness.ports import free_port  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness.kv import KvCluster, Member  # noqa: E402
+from tests.harness.ports import free_port  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 
 KEYS = 50
 # It does not wait for one reply before the next command, so some are always in flight.

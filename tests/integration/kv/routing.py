@@ -13,10 +13,10 @@ import threading
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster, Member  # noqa: E402
-from harness.redis_servers import SLOTS  # noqa: E402
-from harness.resp import Client  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness.kv import KvCluster, Member  # noqa: E402
+from tests.harness.redis_servers import SLOTS  # noqa: E402
+from tests.harness.resp import Client  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 
 KEYS = [f"key{number}" for number in range(200)] + [f"{{tag}}{number}" for number in range(100)]
 VALUES = {key: key.upper() for key in KEYS}

@@ -20,12 +20,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness import ROOT  # noqa: E402
-from harness.etcd import EtcdCluster  # noqa: E402
-from harness.kv import COUNTERS, KvCluster, Load  # noqa: E402
-from harness.process import Process  # noqa: E402
-from harness.resp import Client  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness import ROOT  # noqa: E402
+from tests.harness.etcd import EtcdCluster  # noqa: E402
+from tests.harness.kv import COUNTERS, KvCluster, Load  # noqa: E402
+from tests.harness.process import Process  # noqa: E402
+from tests.harness.resp import Client  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 GOSSIP = {"TOPOLOGY_STORE": "", "TOPOLOGY_INIT_MEMBERS": 0}
 NOT_AN_INTEGER = "-ERR value is not an integer or out of range"
@@ -51,11 +51,13 @@ def growth(member, before):
 def commands(program, directory):
     """Through the script, with the replies of Redis, one by one and pipelined."""
     for variable in "HENGE_BIND", "KV_CLIENT_BIND":  # the script must not opt out for its user
-        done = subprocess.run([ROOT / "replication/examples/kv/run", "0"], capture_output=True, text=True,
+        done = subprocess.run([ROOT / "replication/examples/kv/run", "0"],
+                              capture_output=True, text=True,
                               env=os.environ | {"KV_PROGRAM": program, variable: "192.0.2.1"})
         assert done.returncode == 1 and "requires no credentials" in done.stderr, done
     script = Process("run").launch(
-        [ROOT / "replication/examples/kv/run", "--managed", 0, 0, 0], stdout=subprocess.PIPE, text=True,
+        [ROOT / "replication/examples/kv/run", "--managed", 0, 0, 0],
+        stdout=subprocess.PIPE, text=True,
         env=os.environ | {"KV_PROGRAM": program, "KV_DIRECTORY": directory,
                           # For 32 MiB on a busy machine.
                           "HENGE_TOPOLOGY_STALL_MS": "60000", "KV_TIMEOUT_MS": "120000"})

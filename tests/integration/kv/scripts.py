@@ -13,10 +13,10 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from commands import LATER, VALUE_MAX, expect, scan  # noqa: E402
-from harness.kv import KvCluster  # noqa: E402
-from harness.resp import Client, Error, encode  # noqa: E402
-from harness.runaway_scripts import RUNAWAY_SCRIPTS  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.resp import Client, Error, encode  # noqa: E402
+from tests.harness.runaway_scripts import RUNAWAY_SCRIPTS  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 WRITE = "redis.call('set', KEYS[1], 'changed', 'ex', 1000) "
 TIME = "local time = redis.call('time') return time[1] * 1e6 + time[2]"

@@ -7,7 +7,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from commands import scan  # noqa: E402
-from harness.kv import KvCluster  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
 
 PATTERN = "*" + "[0-9a-f]" * 32 + "!*"
 

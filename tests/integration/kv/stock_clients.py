@@ -26,9 +26,9 @@ from urllib.parse import quote
 import redis
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import ProtectedCluster  # noqa: E402
-from harness.resp import Client  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness.kv import ProtectedCluster  # noqa: E402
+from tests.harness.resp import Client  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 from routing import ClientLoad  # noqa: E402
 
 LARGE = "x" * (4 << 20)

@@ -8,9 +8,9 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.etcd import EtcdCluster  # noqa: E402
-from harness.kv import KvCluster  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.etcd import EtcdCluster  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 VALUES = {f"key{number}": str(number) for number in range(100)}
 FORMATION_S = 8  # longer than a cluster takes to form in gossip mode

@@ -6,7 +6,7 @@ import threading
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
-from harness.waiting import until
+from tests.harness.waiting import until
 
 PORT = 8000
 CLIENTS = 4

@@ -14,9 +14,9 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.namespaces import enter_bridged_network  # noqa: E402
-from harness.process import logs_on_failure  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from tests.harness.namespaces import enter_bridged_network  # noqa: E402
+from tests.harness.process import logs_on_failure  # noqa: E402
+from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 from clients import PORT, request  # noqa: E402
 from members import Member, settle  # noqa: E402
 

@@ -5,10 +5,10 @@ import os
 import re
 
 from clients import PORT
-from harness.daemons import henge
-from harness.process import Process, henge_variables
-from harness.waiting import until
-from harness.web import get
+from tests.harness.daemons import henge
+from tests.harness.process import Process, henge_variables
+from tests.harness.waiting import until
+from tests.harness.web import get
 
 ADMIN_PORT = 7980
 SETTINGS = {"JOIN": "10.0.0.1:7946,10.0.0.2:7946,10.0.0.3:7946", "INSECURE": "yes",

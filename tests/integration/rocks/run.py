@@ -9,11 +9,11 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.bridged import BridgedCluster, engine  # noqa: E402
-from harness.namespaces import enter_bridged_network, shell  # noqa: E402
-from harness.process import print_logs  # noqa: E402
-from harness.resp import Error  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.bridged import BridgedCluster, engine  # noqa: E402
+from tests.harness.namespaces import enter_bridged_network, shell  # noqa: E402
+from tests.harness.process import print_logs  # noqa: E402
+from tests.harness.resp import Error  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 KEYS = 200
 

@@ -8,9 +8,9 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster  # noqa: E402
-from harness.process import print_logs  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.process import print_logs  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 
 SHARDS, FILES_MAX = map(int, sys.argv[2:] or (8, 1024))
 

@@ -4,11 +4,11 @@ import json
 import os
 import urllib.parse
 
-from harness import ROOT, web
-from harness.kv import KvCluster
-from harness.ports import free_port
-from harness.process import Process
-from harness.waiting import until
+from tests.harness import ROOT, web
+from tests.harness.kv import KvCluster
+from tests.harness.ports import free_port
+from tests.harness.process import Process
+from tests.harness.waiting import until
 
 RULES = ROOT / "packaging/prometheus/alerts.yml"
 

@@ -23,9 +23,9 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness import ROOT  # noqa: E402
-from harness.etcd import EtcdCluster  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness import ROOT  # noqa: E402
+from tests.harness.etcd import EtcdCluster  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 from infrastructure import EtcdStore, FileStore, OperatedCluster, Prometheus  # noqa: E402
 from site_operator import Operator  # noqa: E402
 

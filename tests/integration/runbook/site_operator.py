@@ -9,7 +9,7 @@ import re
 import signal
 import time
 
-from harness.waiting import PATIENCE_S
+from tests.harness.waiting import PATIENCE_S
 
 NAMES = r"(kv-\d+(?:, kv-\d+)*)"
 REFUSALS_MAX = 3  # a command can time out on a busy machine, or race with an automatic epoch

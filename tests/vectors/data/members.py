@@ -13,12 +13,13 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, Optional
 
-from harness.daemons import henge
-from harness.kv import STALL_MS, unsettled
-from harness.namespaces import enter_namespaces, shell
-from harness.process import Process, henge_variables, ignore_inherited_settings, logs_on_failure
-from harness.resp import Client, parse_info
-from harness.waiting import until
+from tests.harness.daemons import henge
+from tests.harness.kv import STALL_MS, unsettled
+from tests.harness.namespaces import enter_namespaces, shell
+from tests.harness.process import (Process, henge_variables, ignore_inherited_settings,
+                                   logs_on_failure)
+from tests.harness.resp import Client, parse_info
+from tests.harness.waiting import until
 
 WORK = Path("/run")
 CLIENT_PORT_OFFSET, CLUSTER_PORT_OFFSET = 10, 20

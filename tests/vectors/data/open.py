@@ -12,9 +12,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.daemons import henge  # noqa: E402
-from harness.resp import Client  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness.daemons import henge  # noqa: E402
+from tests.harness.resp import Client  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 from members import PROGRAMS, WORK, Member, Sample, isolate  # noqa: E402
 
 COMPLAINTS = re.compile(r"ignoring '|damaged|corrupt|unreadable")

@@ -17,9 +17,9 @@ from pathlib import Path
 from typing import Any, Optional
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness import ROOT  # noqa: E402
-from harness.daemons import henge  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from tests.harness import ROOT  # noqa: E402
+from tests.harness.daemons import henge  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 from members import PROGRAMS, WORK, Member, Sample, isolate  # noqa: E402
 
 SIZES = [1, 512, None, 513, 0, 9000, 100]  # None: the key is deleted

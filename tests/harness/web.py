@@ -3,7 +3,7 @@ import contextlib
 import http.client
 from typing import Optional
 
-from harness.waiting import PATIENCE_S
+from tests.harness.waiting import PATIENCE_S
 
 
 def fetch(host: str, port: int, path: str, timeout_s: float = PATIENCE_S) -> tuple[int, str]:

@@ -9,8 +9,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Optional
 
-from harness.namespaces import create_host
-from harness.waiting import PATIENCE_S
+from tests.harness.namespaces import create_host
+from tests.harness.waiting import PATIENCE_S
 
 LOOPBACK = "127.0.0.1"
 

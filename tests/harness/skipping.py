@@ -3,7 +3,7 @@ import shutil
 import sys
 from typing import NoReturn
 
-from harness import SKIPPED
+from tests.harness import SKIPPED
 
 
 def skip(needs: str) -> NoReturn:

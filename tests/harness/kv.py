@@ -10,12 +10,12 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Optional
 
-from harness.daemons import Daemon, henge
-from harness.etcd import Certificates
-from harness.ports import free_port
-from harness.process import Process, henge_variables
-from harness.resp import Client
-from harness.waiting import PATIENCE_S, until
+from tests.harness.daemons import Daemon, henge
+from tests.harness.etcd import Certificates
+from tests.harness.ports import free_port
+from tests.harness.process import Process, henge_variables
+from tests.harness.resp import Client
+from tests.harness.waiting import PATIENCE_S, until
 
 STALL_MS = 60000
 SEEDS_MAX = 16

@@ -11,12 +11,12 @@ import time
 from collections.abc import Sequence
 from typing import Any, Optional
 
-from harness import TOOLS
-from harness.daemons import Daemon, henge
-from harness.etcd import EtcdCluster
-from harness.kv import KvProcess, unsettled
-from harness.process import Process, henge_variables
-from harness.waiting import until
+from tests.harness import TOOLS
+from tests.harness.daemons import Daemon, henge
+from tests.harness.etcd import EtcdCluster
+from tests.harness.kv import KvProcess, unsettled
+from tests.harness.process import Process, henge_variables
+from tests.harness.waiting import until
 
 CLIENT_PORT = 7001
 DOWN_NOTE = r"(?:down|failing|stalled|disk hung|view pinned|lagging|unreachable): ([^;]*)"

@@ -8,8 +8,8 @@ import time
 from pathlib import Path
 from typing import Optional
 
-from harness.kv import KvProcess
-from harness.waiting import wait_for
+from tests.harness.kv import KvProcess
+from tests.harness.waiting import wait_for
 
 RESETS = """table ip missed {{
     chain incoming {{

@@ -4,8 +4,8 @@ import ssl
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Optional
 
-from harness.process import LOOPBACK
-from harness.waiting import PATIENCE_S
+from tests.harness.process import LOOPBACK
+from tests.harness.waiting import PATIENCE_S
 
 PIPELINE_DEPTH = 250  # with more, both sides could block on full socket buffers
 

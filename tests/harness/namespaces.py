@@ -4,7 +4,7 @@ import subprocess
 import sys
 from collections.abc import Iterable
 
-from harness.skipping import require_programs, skip
+from tests.harness.skipping import require_programs, skip
 
 BRIDGE_PROBE = ("ip link add switch type bridge && ip link add left type veth && "
                 "nft add table bridge probe")

@@ -3,10 +3,10 @@ import os
 from collections.abc import Sequence
 from typing import Any
 
-from harness.ports import free_port
-from harness.process import LOOPBACK, Process
-from harness.resp import Client
-from harness.waiting import wait_for
+from tests.harness.ports import free_port
+from tests.harness.process import LOOPBACK, Process
+from tests.harness.resp import Client
+from tests.harness.waiting import wait_for
 
 SLOTS = 16384
 MASTERS = 3

@@ -20,6 +20,6 @@ raise AssertionError. HENGE_BIN is the directory of henge and henged, by default
 import os
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 TOOLS = os.path.abspath(os.environ.get("HENGE_BIN", ROOT / "build/release/tools"))
 SKIPPED = 77  # the exit code of a test that cannot run on this machine

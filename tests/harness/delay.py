@@ -9,7 +9,7 @@ import struct
 import time
 from typing import Optional
 
-from harness.namespaces import shell
+from tests.harness.namespaces import shell
 
 TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x1, 0x1000
 MEMBERS = "10.0.0.0/28"

@@ -10,10 +10,10 @@ import subprocess
 from collections.abc import Sequence
 from typing import Optional
 
-from harness import web
-from harness.ports import free_port
-from harness.process import LOOPBACK, Process
-from harness.waiting import wait_for
+from tests.harness import web
+from tests.harness.ports import free_port
+from tests.harness.process import LOOPBACK, Process
+from tests.harness.waiting import wait_for
 
 
 class Certificates:

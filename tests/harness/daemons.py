@@ -9,9 +9,9 @@ import unittest
 from collections.abc import Callable
 from typing import Any, Optional
 
-from harness import TOOLS
-from harness.process import LOOPBACK, Process
-from harness.waiting import PATIENCE_S, Result, wait_for
+from tests.harness import TOOLS
+from tests.harness.process import LOOPBACK, Process
+from tests.harness.waiting import PATIENCE_S, Result, wait_for
 
 DEADLINE_S = 60  # of a DaemonTest, so that several cases can fail before CTest times out
 

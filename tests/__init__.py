@@ -1,0 +1,1 @@
+"""Makes tests.harness importable even if another package called tests is installed."""
