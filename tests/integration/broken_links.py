@@ -16,8 +16,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT), str(ROOT / "bindings/python")]
 from tests.harness import TOOLS, daemons  # noqa: E402
-from tests.harness.namespaces import (drop, enter_bridged_network, heal, pin_neighbors,  # noqa: E402
-                                      shell)
+from tests.harness.namespaces import (drop, enter_bridged_network, heal,  # noqa: E402
+                                      pin_neighbors, shell)
 from tests.harness.waiting import wait_for  # noqa: E402
 
 os.environ.setdefault("HENGE_LIBRARY", str(Path(TOOLS).parent / "libhenge.so.0"))
