@@ -1,31 +1,43 @@
-# Which folder target may link which: the counterpart, for targets, of tools/dev/checks/layers.
+# The internal libraries, and which may use which. This is the only such table: henge_room links each
+# library as it says, and tools/dev/checks/layers reads it to decide which headers a file may include.
 #
-#     base <- { ring, membership, io } <- { config, record, node, runtime } <- { messenger, sessions, connections,
-#     transfers }
+#     henge_layer(NAME IN folder... [USES library...])
 #
-# Runs at the end of configuring; a forbidden link stops it.
-set(HENGE_ROOMS base ring membership io config record node runtime messenger sessions connections transfers)
-if(HENGE_REPLICATION)
-    list(APPEND HENGE_ROOMS stores coordinator topology simulation replica)
-endif()
-set(HENGE_LINKS_simulation base)
-set(HENGE_LINKS_coordinator base ring record)
-set(HENGE_LINKS_base "")
-set(HENGE_LINKS_stores base)
-set(HENGE_LINKS_ring base)
-set(HENGE_LINKS_membership base)
-set(HENGE_LINKS_io base)
-set(HENGE_LINKS_config base ring membership io)
-set(HENGE_LINKS_record base ring)
-set(HENGE_LINKS_node base ring record membership config)
-set(HENGE_LINKS_runtime base ring record membership io config node)
-set(HENGE_LINKS_messenger base membership io runtime)
-set(HENGE_LINKS_sessions base node runtime)
-set(HENGE_LINKS_connections base membership node runtime)
-set(HENGE_LINKS_transfers base ring node runtime)
-set(HENGE_LINKS_topology base ring record io node runtime transfers coordinator)
-set(HENGE_LINKS_replica base ring record io node runtime messenger topology simulation)
+# Keep each call on one line. A file belongs to the library with the longest matching folder. A library
+# may use only those listed before it, which rules out cycles.
+function(henge_layer name)
+    cmake_parse_arguments(LAYER "" "" "IN;USES" ${ARGN})
+    foreach(used IN LISTS LAYER_USES)
+        if(NOT used IN_LIST HENGE_ROOMS)
+            message(FATAL_ERROR "layers: ${name} must not use ${used}, which is not listed before it")
+        endif()
+    endforeach()
+    set(HENGE_ROOMS ${HENGE_ROOMS} ${name} PARENT_SCOPE)
+    set(HENGE_USES_${name} "${LAYER_USES}" PARENT_SCOPE)
+endfunction()
 
+set(HENGE_ROOMS "")
+henge_layer(base IN base)
+henge_layer(ring IN ring USES base)
+henge_layer(membership IN membership USES base)
+henge_layer(io IN io USES base)
+henge_layer(config IN core/config USES membership base)
+henge_layer(record IN core/record USES ring base)
+henge_layer(node IN core/node USES config membership record ring base)
+henge_layer(runtime IN core USES config node io membership record ring base)
+henge_layer(messenger IN services/messenger USES runtime io membership base)
+henge_layer(sessions IN services/sessions USES runtime node base)
+henge_layer(connections IN services/connections USES runtime node membership base)
+henge_layer(transfers IN services/transfers USES runtime node membership ring base)
+if(HENGE_REPLICATION)
+    henge_layer(stores IN replication/lib/stores USES base)
+    henge_layer(coordinator IN replication/lib/topology/coordinator USES record ring base)
+    henge_layer(topology IN replication/lib/topology USES coordinator transfers runtime node io record ring base)
+    henge_layer(simulation IN services/simulation USES base)
+    henge_layer(replica IN replication/lib/replica USES simulation topology messenger runtime node io record ring base)
+endif()
+
+# Stops the configuration if a library has been linked to another in a way that the table forbids.
 function(henge_check_links)
     if(HENGE_LIBRARY_ONLY) # these names may belong to the embedding project
         return()
@@ -36,9 +48,9 @@ function(henge_check_links)
         endif()
         get_target_property(links ${room} LINK_LIBRARIES)
         foreach(link IN LISTS links)
-            if(link IN_LIST HENGE_ROOMS AND NOT link IN_LIST HENGE_LINKS_${room})
+            if(link IN_LIST HENGE_ROOMS AND NOT link IN_LIST HENGE_USES_${room})
                 message(FATAL_ERROR "layers: target ${room} must not link ${link} "
-                    "(it may link: ${HENGE_LINKS_${room}})")
+                    "(it may link: ${HENGE_USES_${room}})")
             endif()
         endforeach()
     endforeach()

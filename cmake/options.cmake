@@ -203,18 +203,15 @@ if(HENGE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE MATCHES
     add_link_options($<IF:$<BOOL:$<TARGET_PROPERTY:HENGE_USES_LTO>>,-flto=auto,-fno-lto>)
 endif()
 
-# One target per folder: henge_room(name SOURCES ... LINK ... [OPTIONS ...]). Include lines start at the root.
+# One target per library of layers.cmake: henge_room(name SOURCES ... [LINK ...] [OPTIONS ...]).
+# LINK names third-party libraries. Include lines start at the root.
 function(henge_room name)
     cmake_parse_arguments(ROOM "" "" "SOURCES;LINK;OPTIONS" ${ARGN})
     set(target ${HENGE_TARGET_PREFIX}${name})
     add_library(${target} STATIC ${ROOM_SOURCES})
     # BEFORE: an embedding project's include directories must not shadow our headers.
     target_include_directories(${target} BEFORE PUBLIC ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
-    foreach(link IN LISTS ROOM_LINK)
-        if(link IN_LIST HENGE_ROOMS)
-            string(PREPEND link "${HENGE_TARGET_PREFIX}")
-        endif()
-        target_link_libraries(${target} PUBLIC ${link})
-    endforeach()
+    list(TRANSFORM HENGE_USES_${name} PREPEND "${HENGE_TARGET_PREFIX}" OUTPUT_VARIABLE used)
+    target_link_libraries(${target} PUBLIC ${used} ${ROOM_LINK})
     target_compile_options(${target} PRIVATE ${HENGE_LTO_OPTIONS} ${ROOM_OPTIONS})
 endfunction()

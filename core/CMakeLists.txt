@@ -39,7 +39,7 @@ henge_room(runtime
         storage/ring_tally.c
         threads/affinity.c threads/priority.c threads/app_loop.c threads/starvation.c threads/thread.c
         threads/process_cpus.c threads/waker.c
-    LINK config node io membership record ring base PkgConfig::SODIUM)
+    LINK PkgConfig::SODIUM)
 
 if(HENGE_REPLICATION)
     target_sources(${HENGE_TARGET_PREFIX}runtime PRIVATE api/replication_present.c)

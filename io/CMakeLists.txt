@@ -27,7 +27,7 @@ henge_room(io
         stream/stream_frames.c
         transport/tcp_datagrams.c
         transport_create.c
-    LINK base PkgConfig::SODIUM)
+    LINK PkgConfig::SODIUM)
 
 if(URING_FOUND)
     target_sources(${HENGE_TARGET_PREFIX}io PRIVATE

@@ -53,6 +53,5 @@ henge_room(membership
         state/suspicion_scan.c state/table.c state/targets.c
         state/tombstones.c state/topology_blob.c
         wire/byte_delta.c wire/owners_wire.c wire/probe_wire.c wire/ring_wire.c wire/wire.c
-    LINK base
     # No fused multiply-add, so that simulations are reproducible across compilers and machines.
     OPTIONS -ffp-contract=off)

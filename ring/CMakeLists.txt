@@ -6,5 +6,4 @@ henge_room(ring
         even_zones.c kernel_neon.c nearby_table.c pick.c routes.c token_choice.c tokens.c zone_risk.c
         key_hashes.c key_hashes_avx2.c
         assignment/assign.c assignment/moves.c assignment/order.c assignment/shares.c
-        assignment/state.c
-    LINK base)
+        assignment/state.c)

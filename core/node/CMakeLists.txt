@@ -9,5 +9,4 @@ henge_room(node
         stores/stop_decision.c stores/stop_survey.c
         views/live_status.c views/publication.c views/slot_quarantine.c views/view_build.c
         views/view_parts.c views/view_set.c
-        views/view_endpoints.c views/view_locate.c views/view_nearby.c
-    LINK config membership record ring base)
+        views/view_endpoints.c views/view_locate.c views/view_nearby.c)

@@ -1,3 +1,2 @@
 henge_room(connections
-    SOURCES connection_table.c connections.c selection.c
-    LINK runtime node membership base)
+    SOURCES connection_table.c connections.c selection.c)

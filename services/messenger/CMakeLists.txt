@@ -1,5 +1,4 @@
 henge_room(messenger
     SOURCES backpressure.c blocks.c broadcasts.c connection.c handshake.c input.c limit_log.c message.c
         messenger.c outbox.c links.c polling.c probes.c receiving.c redirects.c requests.c sampler.c
-        sending.c upkeep.c yielding.c
-    LINK runtime io membership base)
+        sending.c upkeep.c yielding.c)

@@ -1,4 +1,3 @@
 # The simulation kit, for henge_storage_simulate, the benchmark, the oracles and the unit tests.
 henge_room(simulation
-    SOURCES linearizability.c network.c store.c table.c
-    LINK base)
+    SOURCES linearizability.c network.c store.c table.c)

@@ -10,6 +10,14 @@ sed 's/^henge_check_links()/target_link_libraries(ring PUBLIC membership)\n&/' C
 mv CMakeLists.txt.planted CMakeLists.txt
 expect 1 "layers: target ring must not link membership" cmake --preset debug
 
+# The table decides what may be included too, and has no cycles.
+cp cmake/layers.cmake "$scratch/table"
+sed 's/^henge_layer(ring IN ring USES base/& io/' "$scratch/table" >cmake/layers.cmake
+expect 1 "layers: ring must not use io" cmake --preset debug
+sed 's/^henge_layer(ring IN ring USES base/henge_layer(ring IN ring/' "$scratch/table" >cmake/layers.cmake
+expect 1 "ring must not include base" tools/dev/checks/layers "$scratch/tree"
+cp "$scratch/table" cmake/layers.cmake
+
 # The other sources would only slow down each run.
 find . -name '*.c' ! -path ./ring/lookup.c -delete
 find admin bench examples replication/servers replication/lib/replica tests tools -name '*.h' -delete

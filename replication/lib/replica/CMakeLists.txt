@@ -33,5 +33,4 @@ henge_room(replica
         space/space.c space/space_level.c space/space_meter.c space/volumes.c
         state/fence.c
         storage/batch.c storage/commit.c storage/engine.c storage/garbage.c storage/walker.c
-        tasks/pacer.c tasks/tasks.c
-    LINK simulation topology messenger runtime node io record ring base)
+        tasks/pacer.c tasks/tasks.c)

@@ -9,5 +9,4 @@ henge_room(topology
         maintenance/stop_set.c
         member/existing.c member/fetches.c member/holdings.c member/identity.c member/member_file.c
         member/placement.c member/primaries.c member/readiness.c member/roll_call.c
-        member/steering.c
-    LINK coordinator transfers runtime node io record ring base)
+        member/steering.c)

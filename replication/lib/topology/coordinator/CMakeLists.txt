@@ -15,5 +15,4 @@ henge_room(coordinator
         loop/change_request.c loop/coordinator.c loop/proposals.c
         rings/co_owners.c rings/planned_tables.c rings/ring_pair.c
         store/census.c store/store_session.c
-        watches/pace.c watches/watches.c
-    LINK record ring base)
+        watches/pace.c watches/watches.c)
