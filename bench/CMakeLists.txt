@@ -167,53 +167,20 @@ add_executable(bench_single cluster/single_node.c)
 target_link_libraries(bench_single PRIVATE henge_static Threads::Threads)
 add_dependencies(bench_cluster bench_single henged)
 henge_bench(cluster/serving LINK henge_static)
-henge_bench(cluster/topology LINK crowd henge_static Threads::Threads)
-henge_bench(cluster/failover LINK crowd henge_static Threads::Threads)
-target_sources(bench_failover PRIVATE cluster/failover_member.c)
-henge_bench(scale/store LINK replica)
-target_sources(bench_store PRIVATE
-    scale/churn.c scale/clients.c scale/cluster.c scale/disk.c scale/failures.c scale/load.c
-    scale/log.c
-    scale/maintenance.c scale/member.c scale/meter.c scale/observer.c scale/options.c
-    scale/process.c scale/results.c scale/run.c scale/wakeups.c)
-# The programs that `henge bench` runs, and bench_single.
-foreach(name lookup balance formation ring_change sessions swap queue seal wire cluster single daemon
-        topology failover placement route follower forwarding store ${uring_benchmarks})
-    install(PROGRAMS $<TARGET_FILE:bench_${name}> DESTINATION ${CMAKE_INSTALL_BINDIR}
-        RENAME henge-bench-${name} COMPONENT benchmarks)
-    if(HENGE_SANITIZE STREQUAL "") # the documented commands are tested on an installed tree
-        add_dependencies(integration_tests bench_${name})
-    endif()
-endforeach()
-henge_bench(replica/scan LINK henge_static henge_stores_static Threads::Threads)
-target_sources(bench_scan PRIVATE common/ordered.c)
-set(counted malloc calloc realloc posix_memalign pthread_mutex_lock pthread_mutex_trylock)
-list(TRANSFORM counted PREPEND LINKER:--wrap=)
-henge_bench(replica/replica LINK henge_static henge_stores_static Threads::Threads)
-target_sources(bench_replica PRIVATE replica/calls.c)
-target_link_options(bench_replica PRIVATE ${counted})
-# For bench/replica/costs, which also runs it with the library of another build.
-add_executable(bench_costs EXCLUDE_FROM_ALL replica/calls.c replica/replica.c)
-target_link_libraries(bench_costs PRIVATE bench_report henge_shared henge_stores_shared)
-target_compile_definitions(bench_costs PRIVATE BENCH_UNDER_VALGRIND)
-target_link_options(bench_costs PRIVATE ${counted})
-add_executable(bench_store_load # for store/run and store/stress
-    store/connection.c store/grpc.c store/load.c store/main.c store/resp.c store/tally.c)
-target_include_directories(bench_store_load PRIVATE ${PROJECT_SOURCE_DIR})
-pkg_check_modules(BENCH_RAFT QUIET IMPORTED_TARGET raft libuv)
-if(BENCH_RAFT_FOUND) # for store/run, after tools/setup --peers
-    add_executable(bench_raft EXCLUDE_FROM_ALL peers/raft/server.c)
-    target_include_directories(bench_raft PRIVATE ${PROJECT_SOURCE_DIR})
-    target_link_libraries(bench_raft PRIVATE PkgConfig::BENCH_RAFT)
-endif()
-if(TARGET example_rocks) # for store/bare and store/preload.py
-    add_executable(bench_rocks rocks/bare.c rocks/bulk.c rocks/main.c
-        ../replication/servers/rocks/database.c ../replication/servers/rocks/logs.c)
-    target_link_libraries(bench_rocks PRIVATE base server_frontend PkgConfig::ROCKSDB Threads::Threads)
-    if(TARGET henge_jemalloc) # like rocks
-        target_link_libraries(bench_rocks PRIVATE PkgConfig::JEMALLOC)
-    endif()
-endif()
+
+# Installs programs that `henge bench` runs.
+function(henge_install_bench)
+    foreach(name ${ARGN})
+        install(PROGRAMS $<TARGET_FILE:bench_${name}> DESTINATION ${CMAKE_INSTALL_BINDIR}
+            RENAME henge-bench-${name} COMPONENT benchmarks)
+        if(HENGE_SANITIZE STREQUAL "") # the documented commands are tested on an installed tree
+            add_dependencies(integration_tests bench_${name})
+        endif()
+    endforeach()
+endfunction()
+
+henge_install_bench(lookup balance formation ring_change sessions swap queue seal wire cluster single
+    daemon placement route follower forwarding ${uring_benchmarks})
 henge_bench(daemon/daemon LINK control_client tools_common crowd henge_static Threads::Threads)
 target_sources(bench_daemon PRIVATE daemon/daemon_henged.c daemon/daemon_serf.c)
 add_dependencies(bench_daemon henged)

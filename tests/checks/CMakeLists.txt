@@ -10,8 +10,6 @@ if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
         SCRIPT ${tools}/checks/symbols ARGUMENTS ${PROJECT_BINARY_DIR})
     henge_check_test(check_test_files TIER ci SCRIPT ${tools}/checks/test-files ARGUMENTS ${PROJECT_BINARY_DIR})
     henge_check_test(check_install TIER ci SCRIPT install.sh ARGUMENTS ${PROJECT_BINARY_DIR})
-    henge_check_test(check_install_stores TIER ci
-        SCRIPT install_stores.sh ARGUMENTS ${PROJECT_BINARY_DIR})
     henge_check_test(check_attacks TIER ci SCRIPT ${tools}/attacks ARGUMENTS --check)
     henge_check_test(check_readme TIER ci SCRIPT readme.sh)
     henge_check_test(check_code_blocks TIER ci

@@ -26,6 +26,6 @@ said=$(
     } | sort -u | grep -vxFf <(cut -d' ' -f1 "$scratch/listed")
 ) && fail "these have a rule or an alert, but no row in condition_list.h"
 
-said=$(cut -d' ' -f1 "$scratch/listed" | grep -vxFf <(grep -rohwFf <(cut -d' ' -f1 "$scratch/listed") tests)) &&
+said=$(cut -d' ' -f1 "$scratch/listed" | grep -vxFf <(grep -rohwFf <(cut -d' ' -f1 "$scratch/listed") {,replication/}tests)) &&
     fail "no test names these conditions"
 finish

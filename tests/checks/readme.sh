@@ -17,7 +17,7 @@ untested=$(awk '/^```sh$/ { on = 1; next } /^```$/ { on = 0 } on' README.md | gr
     fail "no test runs these commands of the README: $untested"
 
 # Paths in backquotes or behind ./ in the README and the docs.
-for path in $(grep -ohE '(\./|`)(admin|tools|docs|replication|examples|tests|cmake|base|core|services|io|ring|membership|bench|include)/[A-Za-z0-9_./*-]*' \
+for path in $(grep -ohP '((?<!\.)\./|`)(admin|tools|docs|replication|examples|tests|cmake|base|core|services|io|ring|membership|bench|include)/[A-Za-z0-9_./*-]*' \
     "${pages[@]}" | sed -e 's/^`//' -e 's|^\./||' -e 's|[./]*$||' | sort -u); do
     compgen -G "$path" >/dev/null || fail "README or docs name $path, which is not there"
 done
@@ -38,6 +38,6 @@ untyped=$(awk '/^```(sh|mermaid)$/ { on = 1 } /^```$/ { on = 0 } !on { print FIL
     grep -E '^[^:]*:[0-9]*:    henged? ') && fail "no test types these: $untyped"
 
 for name in $(grep -oE '`[a-z0-9]+(_[a-z0-9]+){2,}`' SECURITY.md | tr -d '`'); do
-    grep -rqw "$name" tests || fail "SECURITY.md names the test $name, which is not there"
+    grep -rqw "$name" tests replication/tests || fail "SECURITY.md names the test $name, which is not there"
 done
 finish

@@ -5,9 +5,6 @@ if(NOT HENGE_SANITIZE STREQUAL "" OR HENGE_COVERAGE)
 endif()
 
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS releases.txt)
-file(STRINGS releases.txt releases REGEX "^[0-9a-f]")
-list(GET releases -1 release)
-string(SUBSTRING ${release} 0 7 release)
 
 # Registers compat_NAME, which runs `SCRIPT BUILD RELEASE ARGUMENTS...`. NEEDS is a target without which
 # there is no such test, and WAITS is the cost for henge_waits.
@@ -19,6 +16,9 @@ function(henge_compat_test name script)
         endif()
         add_dependencies(integration_tests ${TEST_NEEDS})
     endif()
+    file(STRINGS ${CMAKE_CURRENT_FUNCTION_LIST_DIR}/releases.txt releases REGEX "^[0-9a-f]")
+    list(GET releases -1 release)
+    string(SUBSTRING ${release} 0 7 release)
     henge_integration_test(compat_${name} TIER ci SCRIPT ${script}
         ARGUMENTS ${PROJECT_BINARY_DIR} ${release} ${TEST_ARGUMENTS} TIMEOUT 900)
     if(TEST_WAITS)
@@ -44,8 +44,6 @@ henge_test_program(test_mixed_lists mixed/fleet.c mixed/test_mixed_lists.c mixed
 target_link_libraries(test_mixed_lists PRIVATE transfers runtime simulation PkgConfig::CRITERION ${CMAKE_DL_LIBS})
 
 henge_compat_test(build released)
-henge_compat_test(programs programs.sh NEEDS henge_admin_shared)
-henge_compat_test(applications applications.py NEEDS example_kv)
 henge_compat_test(daemons daemons.sh WAITS 50
     ARGUMENTS $<TARGET_FILE:test_compat> ${HENGE_RESULTS}/compat_daemons.tap)
 henge_compat_test(tokens tokens.py WAITS 10)
@@ -53,12 +51,10 @@ henge_compat_test(lists lists.sh NEEDS test_mixed_lists ARGUMENTS $<TARGET_FILE:
 henge_compat_test(messengers messengers.sh NEEDS henge_shared)
 henge_compat_test(oracle oracle.sh NEEDS data_oracle)
 henge_compat_test(stability stability.sh NEEDS mixed_cluster)
-henge_compat_test(kv kv_upgrade.py NEEDS example_kv WAITS 10)
-henge_compat_test(kv_gossip kv_gossip_upgrade.py NEEDS example_kv WAITS 30)
 henge_compat_test(quorum quorum_upgrade.py NEEDS example_quorum WAITS 30)
-henge_compat_test(blocks blocks.py NEEDS example_kv WAITS 10)
-henge_compat_test(rocks rocks_upgrade.py NEEDS example_rocks WAITS 20)
-foreach(engine kv rocks)
-    henge_compat_test(standalone_${engine} standalone.py NEEDS example_${engine} WAITS 10
-        ARGUMENTS ${engine})
-endforeach()
+
+# These cover the release's whole interface, which includes the replication layer.
+if(HENGE_REPLICATION)
+    henge_compat_test(programs programs.sh NEEDS henge_admin_shared)
+    henge_compat_test(applications applications.py NEEDS example_kv)
+endif()

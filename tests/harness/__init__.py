@@ -5,9 +5,12 @@
     process          one child process, on loopback or in a network namespace
     ports            ports for servers that restart
     namespaces       a private network with a bridge, and firewall rules between its hosts
-    delay            delays the packets between those hosts
     resp, web        a Redis client and an HTTP client
     daemons          henged and the henge command
+
+The replication layer adds these, in replication/tests/harness:
+
+    delay            delays the packets between the hosts of a private network
     etcd             an etcd cluster, optionally with TLS
     kv               kv or rocks on loopback
     bridged          the same with one namespace per member, for network faults

@@ -32,8 +32,7 @@ target_compile_definitions(test_transport PRIVATE BUILT_WITH_IO_URING=$<BOOL:${U
 henge_daemon_test(test_isolation TIER ci SANITIZED long)
 henge_daemon_test(test_commands TIER ci SANITIZED long)
 # henge bench runs them.
-add_dependencies(integration_tests bench_cluster bench_lookup bench_ring_change bench_swap
-    bench_topology bench_failover bench_store)
+add_dependencies(integration_tests bench_cluster bench_lookup bench_ring_change bench_swap)
 henge_daemon_test(test_verbs TIER ci SANITIZED long)
 henge_daemon_test(test_status TIER ci SANITIZED long)
 henge_daemon_test(test_lives TIER ci SANITIZED long)
@@ -46,19 +45,7 @@ add_dependencies(test_data_dir wall_clock)
 henge_daemon_test(test_simulate TIER ci SANITIZED long)
 target_compile_definitions(test_simulate PRIVATE SIMULATE="$<TARGET_FILE:example_simulate>")
 add_dependencies(test_simulate example_simulate)
-henge_daemon_test(test_kv TIER ci SANITIZED long)
-henge_kv_variant(kv_hurried kv_hurried.c clock_gettime henge_replica_create henge_transfers_create)
-target_compile_definitions(test_kv PRIVATE KV_RUN="${PROJECT_SOURCE_DIR}/replication/examples/kv/run"
-    KV_PROGRAM="$<TARGET_FILE:example_kv>" KV_HURRIED_PROGRAM="$<TARGET_FILE:kv_hurried>")
-add_dependencies(test_kv example_kv kv_hurried)
-henge_kv_variant(kv_losing kv_losing.c store_put)
-henge_daemon_test(test_kv_chaos TIER ci SANITIZED long)
-target_compile_definitions(test_kv_chaos PRIVATE KV_PROGRAM="$<TARGET_FILE:example_kv>"
-    KV_LOSING_PROGRAM="$<TARGET_FILE:kv_losing>")
-add_dependencies(test_kv_chaos example_kv kv_losing)
 add_subdirectory(durability)
-add_subdirectory(runbook)
-add_subdirectory(kv)
 add_subdirectory(failures)
 # Python cannot load a sanitized library.
 if(HENGE_SANITIZE STREQUAL "")
@@ -85,22 +72,12 @@ henge_integration_test(find_daemon TIER ci SANITIZED long SCRIPT find_daemon.sh)
 if(TARGET henge_http)
     add_dependencies(integration_tests henge_http)
 endif()
-if(TARGET henge_http)
-    add_executable(admin_application admin_application.c)
-    target_link_libraries(admin_application PRIVATE henge_admin_shared henge_stores_shared)
-    add_dependencies(integration_tests admin_application example_kv)
-    henge_integration_test(admin TIER ci SANITIZED long SCRIPT admin.py
-        ARGUMENTS $<TARGET_FILE:admin_application> $<TARGET_FILE:example_kv>)
-    henge_waits(30 admin)
-endif()
 henge_integration_test(bench_scenario TIER ci SANITIZED long SCRIPT bench_scenario.py)
 add_dependencies(integration_tests henge_sim)
 henge_integration_test(evict TIER ci SANITIZED long SCRIPT evict.py)
 henge_integration_test(restart_members TIER ci SANITIZED long SCRIPT restart_members.py)
-henge_integration_test(topology_commands TIER ci SANITIZED long SCRIPT topology_commands.py)
 henge_integration_test(ok_to_stop TIER ci SANITIZED long SCRIPT ok_to_stop.py)
 henge_waits(10 evict ok_to_stop)
-henge_waits(30 topology_commands)
 henge_waits(25 restart_members)
 henge_integration_test(evict_inherited TIER ci SANITIZED long SCRIPT evict_inherited.py)
 henge_integration_test(partition_restarts TIER ci SANITIZED long SCRIPT partition_restarts.py)
@@ -119,16 +96,10 @@ henge_integration_test(lookup_stream TIER ci SCRIPT lookup_stream.py)
 henge_integration_test(explain TIER ci SANITIZED long
     SCRIPT explain.py ARGUMENTS $<TARGET_FILE:ring_installer>)
 henge_waits(5 http_clients handlers explain)
-henge_integration_test(kv_load TIER ci SANITIZED long
-    SCRIPT kv/load.py ARGUMENTS $<TARGET_FILE:example_kv>)
-henge_waits(5 kv_load)
 henge_integration_test(web_page TIER ci SANITIZED long SCRIPT web_page.py)
-henge_integration_test(web_page_storage TIER long
-    SCRIPT web_page.py ARGUMENTS --kv $<TARGET_FILE:example_kv>)
 henge_integration_test(top TIER ci SANITIZED long SCRIPT top.py)
 if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
-    foreach(page ring performance replication/scans replication/backup
-            replication/operating operating/daemon operating/restarts operating/configuration)
+    foreach(page ring performance operating/daemon operating/restarts operating/configuration)
         get_filename_component(name ${page} NAME)
         henge_integration_test(page_${name} TIER ci SCRIPT page.py ARGUMENTS docs/${page}.md)
         henge_needs_installed_tree(page_${name})
@@ -139,9 +110,7 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_integration_test(page_tutorial_whole TIER long TIMEOUT 900
         SCRIPT page.py ARGUMENTS docs/tutorial.md
         SERIAL)
-    henge_integration_test(page_tutorial_replication TIER ci
-        SCRIPT page.py ARGUMENTS docs/replication/tutorial.md)
-    henge_needs_installed_tree(page_tutorial page_tutorial_whole page_tutorial_replication)
+    henge_needs_installed_tree(page_tutorial page_tutorial_whole)
     henge_integration_test(page_tutorial_storage TIER ci TIMEOUT 900
         SCRIPT page.py ARGUMENTS docs/tutorial-storage.md)
     henge_integration_test(page_procedures TIER ci TIMEOUT 900
@@ -152,9 +121,7 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
         SCRIPT page.py ARGUMENTS docs/benchmarking/simulator.md)
     henge_integration_test(page_histories TIER long
         SCRIPT page.py ARGUMENTS docs/internals/histories.md)
-    henge_integration_test(page_replication_performance TIER long
-        SCRIPT page.py ARGUMENTS docs/replication/performance.md)
-    henge_needs_installed_tree(page_histories page_replication_performance)
+    henge_needs_installed_tree(page_histories)
     henge_integration_test(page_benchmark_scenarios TIER long
         SCRIPT page.py ARGUMENTS docs/benchmarking/scenarios.md)
     henge_integration_test(page_benchmark_engines TIER long
@@ -163,9 +130,8 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_integration_test(page_benchmarking TIER long TIMEOUT 900
         SCRIPT page.py ARGUMENTS docs/benchmarking/README.md)
     henge_needs_installed_tree(page_benchmarking)
-    henge_integration_test(page_migration TIER ci SCRIPT page.py ARGUMENTS replication/servers/kv/migration.md)
     henge_integration_test(man_pages TIER ci SCRIPT man_pages.sh)
-    henge_needs_installed_tree(readme page_simulator page_migration man_pages)
+    henge_needs_installed_tree(readme page_simulator man_pages)
     add_executable(open_only_program open_only.c)
     target_link_libraries(open_only_program PRIVATE henge_static)
     add_dependencies(integration_tests open_only_program)
@@ -188,7 +154,7 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_integration_test(bindings TIER ci SCRIPT bindings.sh)
     henge_integration_test(chaos TIER ci
         SCRIPT ${PROJECT_SOURCE_DIR}/tools/dev/chaos ARGUMENTS --nodes 6 --seconds 20)
-    henge_waits(20 chaos page_tutorial page_tutorial_replication page_operating page_backup page_daemon page_restarts page_ring)
+    henge_waits(20 chaos page_tutorial page_daemon page_restarts page_ring)
 endif()
 henge_integration_test(bench_limits TIER ci SANITIZED long SCRIPT bench_limits.sh)
 henge_integration_test(bench_clock TIER ci SCRIPT bench_clock.sh)
@@ -202,7 +168,6 @@ if(BENCH_MPICH_FOUND AND HENGE_SANITIZE STREQUAL "") # MPICH is not instrumented
         ARGUMENTS all_phases suspended_rank stalled_rank stalled_launcher TIMEOUT 900)
     henge_waits(30 bench_ranks bench_ranks_slow)
 endif()
-henge_integration_test(bench_store_scenarios TIER long SCRIPT bench_store.sh)
 if(TARGET bench_messages)
     henge_integration_test(bench_messages_lose_none TIER long SCRIPT bench_messages.sh)
     add_dependencies(integration_tests bench_messages)
@@ -217,23 +182,19 @@ henge_integration_test(configuration TIER ci SANITIZED long SCRIPT configuration
 henge_integration_test(demo TIER ci SANITIZED long SCRIPT demo.sh TIMEOUT 300)
 add_dependencies(integration_tests example_cluster example_workers)
 set_property(TEST demo APPEND PROPERTY ENVIRONMENT "HENGE_DEMO_BIN=${PROJECT_BINARY_DIR}/tools"
-    "HENGE_DEMO_KV=$<TARGET_FILE:example_kv>" "HENGE_DEMO_WORKERS=$<TARGET_FILE:example_workers>"
+    "HENGE_DEMO_WORKERS=$<TARGET_FILE:example_workers>"
     "HENGE_DEMO_CLUSTER=$<TARGET_FILE:example_cluster>"
     "HENGE_DEMO_NODES=200" "HENGE_DEMO_READING_SECONDS=0")
-henge_waits(5 readme find_daemon link_local demo http keys remote top web_page web_page_storage)
-henge_waits(40 test_stall test_stall_epoll test_kv test_kv_chaos)
+if(TARGET example_kv)
+    set_property(TEST demo APPEND PROPERTY ENVIRONMENT "HENGE_DEMO_KV=$<TARGET_FILE:example_kv>")
+endif()
+henge_waits(5 readme find_daemon link_local demo http keys remote top web_page)
+henge_waits(40 test_stall test_stall_epoll)
 
 # Fifty daemons need the whole machine, so no other test runs beside them.
 set_tests_properties(test_fifty PROPERTIES RUN_SERIAL TRUE)
 
-henge_integration_test(test_server TIER quick
-    SOURCES test_server.c LINK henge_admin_shared henge_stores_shared)
-henge_waits(5 test_server)
 if(HENGE_SANITIZE STREQUAL "")
-    henge_integration_test(server_cpp TIER ci SCRIPT server_cpp.sh)
-    henge_waits(5 server_cpp)
-    henge_integration_test(host_server TIER ci
-        SOURCES test_server.c LINK henge_admin_shared henge_stores_shared ARGUMENTS host)
     foreach(kind static shared)
         add_library(plugin_${kind} MODULE host/plugin.c)
         target_link_libraries(plugin_${kind} PRIVATE henge_${kind})
@@ -255,11 +216,10 @@ if(TARGET example_prefork)
     henge_waits(10 prefork_example)
 endif()
 
-if(TARGET example_replica)
-    henge_integration_test(replica_example TIER ci SCRIPT replica_example.py
-        ARGUMENTS $<TARGET_FILE:example_replica>)
-    add_dependencies(integration_tests example_replica)
-    henge_waits(5 replica_example)
+if(HENGE_SANITIZE STREQUAL "") # a sanitizer's runtime must be the first library
+    add_library(hangs MODULE hangs.c)
+    set_target_properties(hangs PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/nemesis)
+    add_dependencies(integration_tests hangs)
 endif()
 
 if(TARGET example_quorum)
@@ -273,7 +233,7 @@ if(TARGET example_quorum)
             ARGUMENTS $<TARGET_FILE:example_quorum>)
         set_property(TEST quorum_example_loops_${loops} APPEND PROPERTY ENVIRONMENT STORE_LOOPS=${loops})
     endforeach()
-    if(TARGET example_kv_unfenced AND HENGE_SANITIZE STREQUAL "") # tests/nemesis then builds it
+    if(TARGET hangs)
         set(hangs $<TARGET_FILE:hangs>)
     endif()
     henge_integration_test(quorum_concurrency TIER ci SCRIPT quorum/concurrency.py
@@ -282,19 +242,4 @@ if(TARGET example_quorum)
     henge_waits(15 quorum_concurrency)
     henge_integration_test(bench_engine TIER ci SANITIZED long SCRIPT bench_engine.py
         ARGUMENTS $<TARGET_FILE:example_quorum>)
-endif()
-
-foreach(engine kv rocks)
-    if(TARGET example_${engine})
-        henge_integration_test(${engine}_power_cut TIER ci SANITIZED long SCRIPT power_cut.py
-            ARGUMENTS $<TARGET_FILE:example_${engine}>:2)
-        henge_waits(10 ${engine}_power_cut)
-        henge_integration_test(${engine}_full_disks TIER ci SANITIZED long SCRIPT kv/full_disks.py
-            ARGUMENTS $<TARGET_FILE:example_${engine}>)
-        henge_waits(30 ${engine}_full_disks)
-    endif()
-endforeach()
-
-if(TARGET example_rocks)
-    add_subdirectory(rocks)
 endif()

@@ -26,7 +26,6 @@ import urllib.request
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
 import many_members
 from tests.harness import browser as webdriver
-from tests.harness.kv import KvCluster
 from tests.harness.skipping import require_programs
 from tests.harness.waiting import wait_for
 
@@ -226,6 +225,7 @@ def check_many_members(browser):
 
 
 def check_storage(browser, directory):
+    from replication.tests.harness.kv import KvCluster  # only --kv needs the layer
     os.environ["XDG_RUNTIME_DIR"] = directory  # for the members' control sockets
     with KvCluster(OPTIONS.kv, directory, HTTP=0) as cluster:
         browser.open(cluster.members[0].await_line("page")[1])

@@ -5,7 +5,7 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from tests.harness.etcd import Certificates, EtcdCluster  # noqa: E402
+from replication.tests.harness.etcd import Certificates, EtcdCluster  # noqa: E402
 from tests.harness.skipping import require_programs  # noqa: E402
 from tests.harness.waiting import wait_for  # noqa: E402
 from conformance import (  # noqa: E402

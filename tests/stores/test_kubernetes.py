@@ -16,7 +16,7 @@ import yaml
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from tests.harness import ROOT  # noqa: E402
-from tests.harness.etcd import Certificates, EtcdCluster  # noqa: E402
+from replication.tests.harness.etcd import Certificates, EtcdCluster  # noqa: E402
 from tests.harness.ports import free_port  # noqa: E402
 from tests.harness.skipping import require_programs  # noqa: E402
 from tests.harness.waiting import wait_for  # noqa: E402

@@ -1,4 +1,4 @@
-# A replicated key-value store, tested by tests/integration/test_kv.c and tests/integration/kv.
+# A replicated key-value store, tested by replication/tests/integration/test_kv.c and replication/tests/integration/kv.
 pkg_check_modules(LMDB IMPORTED_TARGET GLOBAL lmdb)
 if(NOT LMDB_FOUND)
     message(STATUS "Not building replication/servers/kv, which needs LMDB (liblmdb-dev)")

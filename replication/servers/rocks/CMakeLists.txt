@@ -1,4 +1,4 @@
-# A thread-per-core store on RocksDB, tested by tests/integration/rocks and tests/nemesis.
+# A thread-per-core store on RocksDB, tested by replication/tests/integration/rocks and replication/tests/nemesis.
 pkg_check_modules(ROCKSDB IMPORTED_TARGET GLOBAL rocksdb)
 if(NOT ROCKSDB_FOUND)
     message(STATUS "Not building replication/servers/rocks, which needs RocksDB (librocksdb-dev)")

@@ -91,9 +91,7 @@ def check_page(page: str, text: str, is_run: bool, untested_count: int) -> Itera
 
 def main() -> int:
     root = Path(sys.argv[2]) if len(sys.argv) > 2 else HERE.parents[2]
-    test_lists = Path(sys.argv[1]).glob("tests/*/CTestTestfile.cmake")
-    tests = "".join(path.read_text() for path in test_lists)
-    run_pages = re.findall(r'/page\.py" "([^"]+)"', tests)
+    run_pages = re.findall(r"/page\.py;([^;\n]+)", Path(sys.argv[1], "tests.list").read_text())
     counts = dict(re.findall(r"^(\S+\.md) +(\d+) +\S", (HERE / "untested").read_text(), re.M))
     problems: list[str] = []
     for path in sorted(path for pattern in PAGES for path in root.glob(pattern)):

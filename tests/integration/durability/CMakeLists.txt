@@ -1,10 +1,7 @@
 # No acknowledged write is lost: real processes in network namespaces, driven by run.py.
 add_executable(file_store file_store.c)
 target_link_libraries(file_store PRIVATE henge_shared)
-
-henge_kv_variant(kv_short_keep kv_short_keep.c henge_transfers_create)
-target_compile_definitions(kv_short_keep PRIVATE KEEP_MS=1000)
-add_dependencies(integration_tests file_store kv_short_keep)
+add_dependencies(integration_tests file_store)
 
 function(henge_durability_test name tier script)
     henge_integration_test(durability_${name} TIER ${tier} SANITIZED long
@@ -12,14 +9,9 @@ function(henge_durability_test name tier script)
     henge_waits(30 durability_${name})
 endfunction()
 
-henge_durability_test(kv_partition_6_2 long run.py kv-partition $<TARGET_FILE:kv_short_keep> 6 2)
-henge_durability_test(kv_partition_4_1 ci run.py kv-partition $<TARGET_FILE:kv_short_keep> 4 1)
 henge_durability_test(partition_4_3 long run.py partition $<TARGET_FILE:file_store> 4 3)
 henge_durability_test(partition_3_2 ci run.py partition $<TARGET_FILE:file_store> 3 2)
 henge_durability_test(cold_start ci run.py cold-start $<TARGET_FILE:file_store>)
-henge_durability_test(black_hole ci black_hole.py $<TARGET_FILE:example_kv>)
-henge_durability_test(kv_minority ci storage_policy.py minority $<TARGET_FILE:example_kv>)
-henge_durability_test(kv_storage_policy long storage_policy.py faults $<TARGET_FILE:example_kv>)
 # Like tests/compat, this needs a build of the release, which has no sanitizers.
 if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     henge_durability_test(upgrade long upgrade.sh ${PROJECT_BINARY_DIR} $<TARGET_FILE:file_store>)

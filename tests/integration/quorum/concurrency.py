@@ -4,7 +4,7 @@ neither for a member nor for a disk.
 
 Usage: concurrency.py EXAMPLE [HANGS_LIBRARY]
 
-Without the library (tests/nemesis/hangs.c), no disk hangs."""
+Without the library (tests/integration/hangs.c), no disk hangs."""
 import contextlib
 import http.client
 import os

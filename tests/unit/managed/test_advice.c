@@ -1,5 +1,5 @@
 /* tests/unit/managed/test_advice.c - the next step that the status and the conditions give.
- * tests/integration/runbook carries the steps out on real processes. */
+ * replication/tests/integration/runbook carries the steps out on real processes. */
 #include "replication/lib/topology/advice/advice.h"
 #include "tests/unit/condition_lookup.h"
 #include "tests/unit/managed/fleet.h"

@@ -256,7 +256,7 @@ Test(watchdog, a_failing_link_of_a_member_without_keys_is_not_settled) {
     fleet_destroy(fleet);
 }
 
-/* tests/integration/durability/black_hole.py covers the messenger's part. */
+/* replication/tests/integration/durability/black_hole.py covers the messenger's part. */
 Test(watchdog, small_answers_do_not_hide_links_that_drop_large_packets) {
     struct fleet *fleet = fleet_settled(3);
     struct link_table *links = &fleet->members[2].node->env.evidence.links;

@@ -8,7 +8,7 @@ henge_unit_test(test_replica TIER quick SANITIZED long
         test_existing.c test_flow.c test_isolation.c test_large_bursts.c test_submit.c traffic.c
         test_clocks.c test_expiry.c test_last_copy.c test_recovery.c test_rollbacks.c test_settling.c
         test_handoff.c test_load.c test_rebuild.c test_recovery_rules.c test_round_trips.c test_walker.c
-        test_garbage.c test_scans.c test_volumes.c ${PROJECT_SOURCE_DIR}/bench/common/ordered.c
+        test_garbage.c test_scans.c test_volumes.c ${PROJECT_SOURCE_DIR}/replication/bench/common/ordered.c
     LINK replica)
 # test_streaming.c makes some keys collide.
 target_link_options(test_replica PRIVATE LINKER:--wrap=henge_ring_hash)

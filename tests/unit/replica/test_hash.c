@@ -1,5 +1,5 @@
 /* A key hash that the application supplies. */
-#include "bench/common/ordered.h"
+#include "replication/bench/common/ordered.h"
 #include "replication/lib/replica/requests/requests.h"
 #include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>

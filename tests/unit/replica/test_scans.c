@@ -1,6 +1,6 @@
 /* Scans (henge/scan.h), and groups that are larger than a page. The data oracle adds faults. */
 #include "henge/scan.h"
-#include "bench/common/ordered.h"
+#include "replication/bench/common/ordered.h"
 #include "tests/support/tier.h"
 #include "tests/unit/replica/members.h"
 #include <stdio.h>

@@ -101,12 +101,12 @@
 //! # Ok(()) }
 //! ```
 //!
-//! Then test real processes, with `tests/nemesis/run.py` from henge's repository. It needs etcd, a
+//! Then test real processes, with `replication/tests/nemesis/run.py` from henge's repository. It needs etcd, a
 //! build of henge's programs, and a front end that behaves like the one below, which `docs/internals/testing.md`
 //! specifies:
 //!
 //! ```sh
-//! tests/nemesis/run.py PATH/TO/store --operator-interface --tools build/release/tools --seconds 60
+//! replication/tests/nemesis/run.py PATH/TO/store --operator-interface --tools build/release/tools --seconds 60
 //! ```
 //!
 //! # A complete store

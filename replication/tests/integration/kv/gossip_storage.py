@@ -1,0 +1,62 @@
+#!/usr/bin/env python3
+"""gossip_storage.py PROGRAM: in gossip mode, a disk stays complete across a restart,
+one that was evicted is refused until the operator overrides that, and an empty one has no vote."""
+import os
+import signal
+import sys
+import tempfile
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[4]))
+from replication.tests.harness.kv import KvCluster  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
+
+GOSSIP = {"TOPOLOGY_STORE": None, "TOPOLOGY_INIT_MEMBERS": 0, "SUSPICION_TOLERANCE_MS": 2000}
+
+
+def old_disks(program, directory):
+    with KvCluster(program, directory, controlled=True, **GOSSIP) as cluster:
+        survivor, restarted, down = cluster.members
+        values = {f"key{number}": str(number) for number in range(100)}
+        survivor.ask.write(values)
+
+        for member in cluster.members:  # a crash just after the first fill leaves it incomplete
+            member.stop(signal.SIGINT)
+            member.start()
+            cluster.settle()
+
+        down.kill()
+        restarted.kill()
+        restarted.start()
+        for key, value in values.items():
+            until(lambda: (reply := restarted.ask("get", key)) != value and f"{key}: {reply}")
+
+        until(lambda: survivor.henge("evict", down.name).stderr)
+        cluster.add("new", down.zone).start()
+        cluster.settle()
+        down.expect_refusal("gone on without")
+        down.expect_refusal("gone on without")  # the refusal is saved
+        declaration = Path(down.directory) / "restored"
+        declaration.touch()
+        down.start()
+        cluster.settle()
+        assert not declaration.exists(), "it would apply to the next start too"
+        down.ask.check(values)
+
+
+def empty_disk(program, directory):
+    """It stores a write, but cannot make up a quorum with the only complete copy."""
+    with KvCluster(program, directory, variables={"KV_TIMEOUT_MS": "2000"}, **GOSSIP) as cluster:
+        complete, empty, down = cluster.members
+        down.kill()
+        empty.wipe()
+        empty.start()
+        until(lambda: (reply := complete.ask("set", "key", 1)).startswith("-NOREPLICAS") and reply)
+        assert complete.ask("set", "key", 2).startswith("-INDOUBT")
+        down.start()
+        until(lambda: complete.ask("set", "key", 3) != "OK" and "the write fails")
+
+
+for scenario in (old_disks, empty_disk):
+    with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
+        scenario(os.path.abspath(sys.argv[1]), scratch)

@@ -1,0 +1,278 @@
+#!/usr/bin/env python3
+"""write.py RELEASED ARCHIVE: has a release write a sample of each kind of data that it can store,
+and packs them for open.py. RELEASED is the directory that tests/compat/released prints.
+
+Tier: long."""
+import json
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any, Optional
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[4]))
+from tests.harness import ROOT  # noqa: E402
+from tests.harness.daemons import henge  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
+from members import PROGRAMS, WORK, Member, Sample, isolate  # noqa: E402
+
+SIZES = [1, 512, None, 513, 0, 9000, 100]  # None: the key is deleted
+SCRIPT = "return redis.call('get', KEYS[1])"
+YEAR_2100_MS = 4102444800000
+SAVE_S = 3  # members save some of their files in the background
+FIRST_PORT, PORTS_PER_SAMPLE = 10000, 100
+
+# The first release that has each feature, as its index in tests/compat/releases.txt.
+FIRST = {"rotation": 1, "transfers": 1, "durable kv": 2, "replica": 3, "expiry": 4, "scripts": 5,
+         "storage policy": 7, "quorum": 8}
+
+
+def has(feature: str) -> bool:
+    return RELEASE >= FIRST[feature]
+
+
+def run(*command: object, **options: Any) -> str:
+    return str(subprocess.check_output(list(map(str, command)), text=True, **options))
+
+
+def values_of(numbers: range, version: int) -> dict[str, Optional[str]]:
+    sizes = {number: SIZES[(number + version) % len(SIZES)] for number in numbers}
+    return {f"key{number}": None if size is None else (f"{number}.{version}," * size)[:size]
+            for number, size in sizes.items()}
+
+
+# --- henged ---
+
+def configure(sample: Sample, member: Member) -> None:
+    """Writes a config file that has every setting of the release."""
+    text = run(sample.build / "tools/henged", "--print-config", "--name", member.name,
+               "--zone", member.zone, "--bind", member.address, "--data-dir", member.name,
+               "--key-file", "first.key", "--control", f"{member.name}.sock", "--threads", 1,
+               "--vnodes", 16, "--ring-token-choices", 4, *sample.get("flags", []),
+               cwd=sample.directory)
+    (sample.directory / f"{member.name}.conf").write_text(text)
+
+
+def make_key(sample: Sample, name: str) -> Path:
+    path = sample.directory / name
+    path.write_text(henge("keygen", tools=f"{sample.build}/tools").stdout)
+    path.chmod(0o600)
+    return path
+
+
+def await_record(members: list[Member], name: str, **fields: object) -> None:
+    until(lambda: any(not fields.items() <= member.records().get(name, {}).items()
+                      for member in members) and f"{name} does not have {fields}")
+
+
+def write_daemons(sample: Sample) -> None:
+    """Leaves chosen tokens, a changed weight, a rotated key, and a member that has died."""
+    first, second, *_, dead = sample.members
+    survivors = sample.members[:-1]
+    make_key(sample, "first.key")
+    for count, member in enumerate(sample.members, 1):
+        configure(sample, member)
+        if member is first and sample.get("has_installed_ring"):
+            run(sample.build / "install_ring", cwd=sample.directory,
+                env=first.environment() | {"HENGE_JOIN": ""})
+        member.start(*(["--join", first.address] if member is not first else []))
+        time.sleep(SAVE_S)
+        await_record(sample.members[:count], member.name, status="ALIVE", ring_state="active")
+    if has("rotation"):
+        second.henge("set-weight", 2)
+        key = make_key(sample, "second.key")
+        first.henge("keys", "install", key)
+        first.henge("keys", "use", key)
+        sample["keys"] = first.json("keys", "list")["keys"]
+        key.unlink()
+    dead.kill()
+    await_record(survivors, dead.name, status="DEAD")
+    until(lambda: not all((sample.directory / one.name / f"{one.name}.peers").exists()
+                          for one in survivors) and "the peers are not saved")
+    time.sleep(SAVE_S)
+    until(lambda: len({sample.ring_of(one) for one in survivors}) > 1 and "the rings differ")
+    (sample.directory / "saved.ring").write_bytes(sample.ring_of(first))
+    sample["records"] = {
+        member.name: {field: member.records()[member.name][field]
+                      for field in ("zone", "weight", "choices", "generation")}
+        for member in survivors}
+    sample.stop(signal.SIGKILL)
+
+
+# --- kv and rocks ---
+
+def change(sample: Sample, numbers: range, version: int) -> None:
+    values = values_of(numbers, version)
+    commands = [("del", key) if value is None else ("set", key, value)
+                for key, value in values.items()]
+    until(lambda: set(sample.members[0].pipeline(commands)) - {"OK", 0, 1})
+    sample["values"] = sample.get("values", {}) | values
+
+
+def add_extras(sample: Sample, version: int) -> None:
+    first = sample.members[0]
+    if has("expiry"):
+        key, expiry = f"expiring{version}", YEAR_2100_MS + version
+        until(lambda: (reply := first.command("set", key, key, "pxat", expiry)) != "OK" and reply)
+        assert first.command("set", f"expired{version}", 1, "px", 1000) == "OK"
+        sample["values"] |= {key: key, f"expired{version}": None}
+        sample["expiries"] = sample.get("expiries", {}) | {key: expiry}
+    if has("scripts"):
+        sha = first.command("script", "load", f"{SCRIPT} -- {version}")
+        sample["scripts"] = [*sample.get("scripts", []), sha]
+
+
+def write_server(sample: Sample) -> None:
+    """Except in gossip mode, a clean restart moves the first records out of the log. Later ones
+    overwrite half of them. In a managed cluster, one member misses the last writes."""
+    first, last = sample.members[0], sample.members[-1]
+    has_topology = sample.get("is_managed") or sample.get("is_standalone")
+    for version, numbers in enumerate([range(140), range(70, 210)]):
+        if version == 0 or has_topology:
+            sample.stop(signal.SIGINT)
+            sample.start()
+            sample.settle()
+        change(sample, numbers, version)
+        if has_topology:
+            add_extras(sample, version)
+        time.sleep(SAVE_S)
+    if sample.get("is_managed"):
+        keys = list(sample["values"])
+        sample["primaries"] = dict(zip(keys, first.pipeline([("primary", key) for key in keys])))
+        if has("replica"):
+            first.henge("topology", "export", sample.directory / "topology.export")
+        last.kill()
+        until(lambda: first.info()["down"] != 1 and f"{last.name} is not down")
+        change(sample, range(0, 210, 5), 2)
+        time.sleep(SAVE_S)
+        sample["epoch"] = first.info()["epoch"]
+    sample.stop(signal.SIGINT if sample.get("stops_cleanly") else signal.SIGKILL)
+
+
+# --- Applications ---
+
+def write_file_store(sample: Sample) -> None:
+    first = sample.members[0]
+    sample.start()
+    sample.settle()
+    sample["numbers"] = [1000 + key for key in range(300)]
+    for key, value in enumerate(sample["numbers"]):
+        until(lambda: first.ask(f"set {key} {value}") != f"{key} all" and f"cannot write {key}")
+    time.sleep(SAVE_S)
+    sample["owned"] = {member.name: member.ask("owned") for member in sample.members}
+    sample.stop(signal.SIGKILL)
+
+
+def write_example(sample: Sample) -> None:
+    first = sample.members[0]
+    sample["values"] = {f"key{number}": None if number % 5 == 0 else f"value{number}"
+                        for number in range(60)}
+    sample.start()
+    for key, value in [*dict.fromkeys(sample["values"], "old").items(), *sample["values"].items()]:
+        if sample["program"] == "quorum":
+            first.request("PUT" if value else "DELETE", key, value)
+        else:
+            until(lambda: not first.ask(f"put {key} {value}" if value else f"delete {key}")
+                  .startswith("ok") and f"cannot write {key}")
+    time.sleep(SAVE_S)
+    sample.stop(signal.SIGKILL)
+
+
+WRITERS: dict[str, Callable[[Sample], None]] = {
+    "henged": write_daemons, "kv": write_server, "rocks": write_server,
+    "file_store": write_file_store, "replica": write_example, "quorum": write_example}
+
+
+def samples() -> Iterator[tuple[str, str, int, dict[str, Any]]]:
+    """Each one's name, program, number of members and other fields."""
+    managed = {"is_managed": True, "copies": 3, "arguments": [4]}
+    yield "cache-policy", "henged", 4, {}
+    if has("rotation"):
+        yield "installed-ring", "henged", 4, {"has_installed_ring": True}
+    if has("transfers"):
+        yield "transfers", "file_store", 4, {}
+    if has("durable kv"):
+        yield "kv-one-copy", "kv", 3, {}
+        yield "kv-gossip", "kv", 3, {"arguments": [3], "copies": 3}
+        yield "kv-managed", "kv", 4, managed
+    if has("replica"):
+        yield "kv-partitions", "kv", 4, managed | {
+            "has_cluster_port": True, "stops_cleanly": True,
+            "variables": {"HENGE_TOPOLOGY_PLACEMENT": "partitions",
+                          "HENGE_TOPOLOGY_LEASE_MS": "200"}}
+        yield "rocks-managed", "rocks", 4, managed | {"variables": {"KV_SHARDS": "2"}}
+        yield "replica-example", "replica", 3, {"is_managed": True}
+    if has("scripts"):
+        yield "even-zones", "henged", 4, {"flags": ["--ring-even-zones=yes"]}
+        for engine in ("kv", "rocks"):
+            yield f"{engine}-standalone", engine, 1, {"is_standalone": True, "copies": 1}
+    if has("storage policy"):
+        yield "storage-policy", "henged", 4, {"flags": ["--ring-policy=storage"],
+                                              "keeps_owners": True}
+        yield "kv-storage-policy", "kv", 4, {"arguments": [4], "copies": 3,
+                                             "variables": {"HENGE_RING_POLICY": "storage"}}
+    if has("quorum"):
+        yield "quorum-example", "quorum", 4, {}
+
+
+def write(sample: Sample) -> None:
+    sample.directory.mkdir(parents=True)
+    for member in [] if sample.get("is_standalone") else sample.members:
+        (sample.directory / member.name).mkdir()
+    sample["is_new"] = True
+    with sample.running():
+        WRITERS[sample["program"]](sample)
+    del sample["is_new"]
+    (sample.directory / "sample.json").write_text(json.dumps(sample, sort_keys=True))
+    for pattern in ("*.log", "*.sock*", "**/LOG", "**/LOG.old.*"):
+        for path in sample.directory.glob(pattern):
+            path.unlink()
+
+
+def gather_programs(released: Path, needed: set[str]) -> Path:
+    """Returns a directory like a build, which also has the programs that need no build system."""
+    build, programs = released / "build", WORK / "programs"
+    sources = {"file_store": ROOT / "tests/integration/durability/file_store.c",
+               "install_ring": Path(__file__).with_name("install_ring.c")}
+    run("cmake", "--build", build, "--target", "henge",
+        *(Path(PROGRAMS[name]).name for name in needed - set(sources)))
+    programs.mkdir()
+    for folder in ("tools", "examples"):
+        (programs / folder).symlink_to(build / folder)
+    for name, source in sources.items() if has("transfers") else []:
+        program = programs / PROGRAMS.get(name, name)
+        program.parent.mkdir(parents=True, exist_ok=True)
+        run("cc", "-w", "-D_GNU_SOURCE", f"-I{released}/source/include", source, "-o", program,
+            f"-L{build}", f"-Wl,-rpath,{build}", "-lhenge")
+    return programs
+
+
+def main(released: Path, archive: Path) -> None:
+    socket.sethostname("localhost")  # RocksDB records it
+    programs = gather_programs(released, {program for _, program, _, _ in samples()})
+    with ThreadPoolExecutor(len(list(samples()))) as pool:
+        list(pool.map(write, (
+            Sample(WORK / "samples" / name, programs,
+                   fields | {"program": program, "members": members,
+                             "port": FIRST_PORT + PORTS_PER_SAMPLE * index})
+            for index, (name, program, members, fields) in enumerate(samples()))))
+    run("tar", "--create", "--xz", "--sparse", "--hole-detection=raw", "--sort=name", "--owner=0",
+        "--group=0", "--numeric-owner", "--file", WORK / "archive", "--directory", WORK / "samples",
+        *sorted(os.listdir(WORK / "samples")))
+    shutil.copyfile(WORK / "archive", archive)
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    isolate()
+    COMMITS = [line.split()[0] for line in
+               (ROOT / "tests/compat/releases.txt").read_text().splitlines() if line[0] != "#"]
+    RELEASE = COMMITS.index(Path(sys.argv[1], "built").read_text().strip())
+    main(Path(sys.argv[1]).resolve(), Path(sys.argv[2]).resolve())
