@@ -325,7 +325,7 @@ enum mutant {
     MUTANT_RESCAN_RAISES_LOWEST,
     MUTANT_INHERITED_DAMAGE_LISTED,
     MUTANT_VALUES_NOT_VERIFIED,
-    /* Recovery with lists, mostly named as in tests/model/recovery/variants.h. */
+    /* Recovery with lists, mostly named as in replication/tests/model/recovery/variants.h. */
     MUTANT_COPIES_NOT_LISTED,
     MUTANT_LISTED_ONLY_IF_STORED,
     MUTANT_WRITES_NOT_LISTED,

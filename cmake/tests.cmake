@@ -82,10 +82,10 @@ endfunction()
 
 # Criterion's assertions are large macros. Optimising them triples the time to compile a file of cases,
 # which is most of a build. What such files call is optimised, and so are those with "inline" in their name.
-function(henge_cases_unoptimised)
+function(henge_cases_unoptimised program)
     list(FILTER ARGN INCLUDE REGEX "(^|/)test_[^/]*$")
     list(FILTER ARGN EXCLUDE REGEX "inline")
-    set_property(SOURCE ${ARGN} PROPERTY COMPILE_OPTIONS -O0 -U_FORTIFY_SOURCE
+    set_property(SOURCE ${ARGN} TARGET_DIRECTORY ${program} PROPERTY COMPILE_OPTIONS -O0 -U_FORTIFY_SOURCE
         $<$<BOOL:${HENGE_FUZZ}>:-fno-sanitize=fuzzer-no-link>)
 endfunction()
 
@@ -148,7 +148,7 @@ function(henge_test name kind timeout)
         henge_test_program(${name} ${TEST_SOURCES})
         target_link_libraries(${name} PRIVATE ${TEST_LINK})
         if(TEST_CASES)
-            henge_cases_unoptimised(${TEST_SOURCES})
+            henge_cases_unoptimised(${name} ${TEST_SOURCES})
         endif()
         set(TEST_PROGRAM ${name})
     endif()

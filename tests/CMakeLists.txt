@@ -7,7 +7,6 @@ add_subdirectory(oracle/sessions)
 add_subdirectory(oracle/messenger)
 add_subdirectory(model)
 add_subdirectory(integration)
-add_subdirectory(stores)
 add_subdirectory(chaos)
 add_subdirectory(inject)
 add_subdirectory(kernels)
@@ -18,13 +17,8 @@ if(HENGE_FUZZ)
     add_subdirectory(fuzz)
 endif()
 
-# Every mutant needs a test in one of these folders, or in tests/sim.
-if(TARGET mutant_replica)
-    get_directory_property(oracle_tests DIRECTORY oracle/data TESTS)
-    get_directory_property(replica_tests DIRECTORY unit/replica TESTS)
-    get_directory_property(hosts_tests DIRECTORY unit/hosts TESTS)
-    get_directory_property(transfers_tests DIRECTORY unit/transfers TESTS)
+# Every mutant needs a test.
+if(TARGET mutant_protocol)
     henge_check_test(check_mutants TIER ci
-        SCRIPT checks/mutants.sh
-        ARGUMENTS ${oracle_tests} ${replica_tests} ${hosts_tests} ${transfers_tests})
+        SCRIPT checks/mutants.sh ARGUMENTS ${PROJECT_BINARY_DIR}/tests.list ${HENGE_MUTANT_HEADERS})
 endif()

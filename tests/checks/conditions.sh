@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The list of health conditions agrees with the node's rules, the manual, the alert rules and the tests.
-# test_conditions.c in tests/unit/managed and tests/unit/replica check the services' rules.
+# test_conditions.c in replication/tests/unit/managed and replication/tests/unit/replica check the services' rules.
 # shellcheck source=/dev/null disable=SC2034,SC2154 # common.sh sets top and scratch, and prints said
 . "$(dirname "$0")/common.sh"
 cd "$top" || exit 1

@@ -3,7 +3,7 @@
 # shellcheck source=/dev/null disable=SC2154 # common.sh sets top and scratch
 . "$(dirname "$0")/common.sh"
 cd "$scratch" || exit
-mkdir -p tests/other
+mkdir -p tests/other replication/tests
 cp -r "$top/cmake" .
 cat >CMakeLists.txt <<'END'
 cmake_minimum_required(VERSION 3.22)
@@ -17,7 +17,8 @@ henge_integration_test(script TIER quick SCRIPT tests/first.sh)
 END
 printf '%s\n' '# See mentioned.sh.' 'python3 second.py' >tests/first.sh
 echo 'import third' >tests/second.py
-unrun=(tests/test_{long,filtered,unlisted}.c tests/mentioned.sh tests/other/third.py)
+unrun=(tests/test_{long,filtered,unlisted}.c tests/mentioned.sh tests/other/third.py
+    replication/tests/test_unlisted.c)
 touch tests/test_shared.c tests/third.py "${unrun[@]}"
 expect 0 "" cmake -G Ninja -B build
 
@@ -25,5 +26,5 @@ for file in "${unrun[@]}"; do
     expect 1 "$file: CI does not run this file" "$top/tools/dev/checks/test-files" build .
     echo "Tier:" "long" >"$file"
 done
-expect 0 "CI runs 4 test files, and 5 are marked as long" "$top/tools/dev/checks/test-files" build .
+expect 0 "CI runs 4 test files, and 6 are marked as long" "$top/tools/dev/checks/test-files" build .
 finish

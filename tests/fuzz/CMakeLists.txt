@@ -38,8 +38,6 @@ henge_fuzzer(http SOURCES ${tools}/http/circle.c ${tools}/http/clients.c ${tools
 set_property(SOURCE ${tools}/http/henge_http.c PROPERTY COMPILE_OPTIONS -Dmain=http_main -Wno-missing-prototypes)
 henge_fuzzer(keys SOURCES meddling.c LINK fuzz_hosts WRAP seal_open seal_box_open)
 henge_fuzzer(messenger LINK fuzz_hosts WRAP seal_session_close seal_session_open)
-henge_fuzzer(replica SOURCES ${support}/nodes.c ${support}/replicas.c LINK replica
-    WRAP henge_reply_with_header)
 henge_fuzzer(reply LINK henge_command control_client fuzz_daemon WRAP control_client_ask)
 henge_fuzzer(scenario LINK sim_runs)
 henge_fuzzer(seeds SOURCES ${support}/fake_resolver.c ${support}/nodes.c)

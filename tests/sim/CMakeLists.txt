@@ -11,7 +11,7 @@ henge_unit_test(test_checkers TIER quick
 if(HENGE_SANITIZE STREQUAL "")
     add_library(mutant_protocol OBJECT EXCLUDE_FROM_ALL)
     henge_link_mutants(mutant_protocol
-        base ring membership config record node coordinator reach sim sim_checkers sim_stage)
+        base ring membership config record node reach sim sim_checkers sim_stage)
     target_compile_definitions(mutant_protocol PUBLIC HENGE_MUTANTS=1)
     henge_sim_test(mutants TIER ci SOURCES mutants.c scenes.c LINK mutant_protocol)
     henge_sim_test(swarm_mutants TIER ci SOURCES swarm_mutants.c LINK mutant_protocol sim_runs)
@@ -20,7 +20,7 @@ if(HENGE_SANITIZE STREQUAL "")
 endif()
 
 # Stories, one program per theme.
-foreach(theme absences bypassing detecting diagnosing healing installing managing placing publishing reaching returning spreading)
+foreach(theme absences bypassing detecting diagnosing healing installing placing publishing reaching returning spreading)
     henge_unit_test(test_${theme} TIER quick
         SOURCES stories/test_${theme}.c LINK sim_stage)
 endforeach()

@@ -33,10 +33,3 @@ henge_stress_test(stress_messages TIER quick
 
 henge_stress_test(stress_transfers TIER quick
     SOURCES stress_transfers.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c LINK transfers)
-
-henge_stress_test(stress_shard_pool TIER quick
-    SOURCES stress_shard_pool.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c LINK replica)
-
-henge_stress_test(stress_offload TIER quick
-    SOURCES stress_offload.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c LINK replica)
-target_link_options(stress_offload PRIVATE LINKER:--wrap=fsync,--wrap=coordinator_step)

@@ -6,11 +6,11 @@
  * Exit code 0: every seed passed. 1: a seed failed. 2: wrong usage or no temporary directory. */
 #include "tests/oracle/data/data_dir.h"
 #include "tests/oracle/data/directed.h"
-#include "tests/oracle/data/managed/model.h"
-#include "tests/oracle/data/managed/scenario.h"
+#include "replication/tests/oracle/data/managed/model.h"
+#include "replication/tests/oracle/data/managed/scenario.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/only.h"
-#include "tests/oracle/data/replica/scenario.h"
+#include "replication/tests/oracle/data/replica/scenario.h"
 #include "tests/oracle/data/scenario.h"
 #include "tests/oracle/data/tally.h"
 #include <getopt.h>

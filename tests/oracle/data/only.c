@@ -1,8 +1,8 @@
 /* tests/oracle/data/only.c - see only.h. */
 #include "tests/oracle/data/only.h"
-#include "tests/oracle/data/managed/faults.h"
+#include "replication/tests/oracle/data/managed/faults.h"
 #include "tests/oracle/data/quorum/losses.h"
-#include "tests/oracle/data/replica/faults.h"
+#include "replication/tests/oracle/data/replica/faults.h"
 #include <string.h>
 
 enum { NAMES_MAX = 16 };

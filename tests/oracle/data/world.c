@@ -3,7 +3,7 @@
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/trace.h"
-#include "tests/support/operations.h"
+#include "replication/tests/support/operations.h"
 #include <string.h>
 
 struct world world;

@@ -1,5 +1,5 @@
 /* receipts.h - keeps a restored disk from undoing a deletion whose tombstone has been collected.
- * docs/replication/README.md has the design, and tests/model/receipts.c a model of it.
+ * docs/replication/README.md has the design, and replication/tests/model/receipts.c a model of it.
  *
  * Invariant: a disk that has stored a deletion has either its tombstone, or a receipt (history.h)
  * from each co-owner that no copy without the deletion can honor. witness.c presents the receipts

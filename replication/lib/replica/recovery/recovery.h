@@ -2,7 +2,8 @@
  *
  * A version is settled once it has committed and every owner durably has it or a newer one. The
  * invariant is that a stored record is settled, listed or in the gap (gap.h). The rules are
- * numbered as in tests/model/recovery/README.md. Only the shard's thread may call these functions.
+ * numbered as in replication/tests/model/recovery/README.md. Only the shard's thread may call these
+ * functions.
  *
  * Records that are passed to them need a hash, a key and, unless noted, a version. */
 #ifndef REPLICATION_LIB_REPLICA_RECOVERY_RECOVERY_H

@@ -1,5 +1,5 @@
 /* continuity.h - decides whether a shard's storage may be an old copy (rules 9 and 10 of
- * tests/model/recovery/README.md). Only the shard's thread may call these functions.
+ * replication/tests/model/recovery/README.md). Only the shard's thread may call these functions.
  *
  * A storage that was rolled back lacks writes that no list mentions, and nothing in it shows that.
  * So unless the previous process has *sealed* it in a graceful stop, it is *unverified* until all

@@ -1,6 +1,6 @@
 /* floor.h - the version below which a restarted shard needs no list, and the serial that shows
- * whether its storage is an old copy (rules 5 and 9 of tests/model/recovery/README.md). Only the
- * shard's thread may call these functions.
+ * whether its storage is an old copy (rules 5 and 9 of replication/tests/model/recovery/README.md).
+ * Only the shard's thread may call these functions.
  *
  * Invariant: every stored record below the floor is settled, also by any floor that the next start
  * could find. The `unused` words of henge_storage_state are

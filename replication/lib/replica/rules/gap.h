@@ -1,5 +1,5 @@
 /* gap.h - the versions that a shard may store without listing them, because it has restarted or
- * evicted an entry (rules 6 and 7 of tests/model/recovery/README.md).
+ * evicted an entry (rules 6 and 7 of replication/tests/model/recovery/README.md).
  *
  * A rescan or a catch-up refills the list, but an eviction meanwhile may undo a part of its work.
  * So it takes a *mark* when it begins, and counts only if the gap has not grown since. Only the

@@ -1,5 +1,5 @@
 /* unsettled.h - the bounded list of keys that may be unsettled (rules 1 to 3 and 6 of
- * tests/model/recovery/README.md).
+ * replication/tests/model/recovery/README.md).
  *
  * Each entry is in a hash table, and in one of three *lines* that order its review. The list never
  * drops an entry by itself: it names a victim, so that the caller can first record what is lost.

@@ -1,5 +1,5 @@
 /* votes.h - decides whether the owners that have answered include one with each committed write
- * (rule 10 of tests/model/recovery/README.md). These are pure functions.
+ * (rule 10 of replication/tests/model/recovery/README.md). These are pure functions.
  *
  * Any two majorities share an owner, but that may be one whose storage is unverified
  * (continuity.h) and has lost the write. The write is then still on another owner. So an unverified

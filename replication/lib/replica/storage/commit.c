@@ -10,7 +10,7 @@
  * writes overtake it meanwhile, which is safe because merges commute.
  *
  * A batch with a listed record below the floor waits until a lower floor is durable (rule 5 of
- * tests/model/recovery/README.md).
+ * replication/tests/model/recovery/README.md).
  *
  * Invariant: DONE is answered only after a sync that started after the batch had been applied, and
  * with no storage failure in between. */

@@ -1,0 +1,9 @@
+# The layer's cases in the programs of tests/unit.
+function(henge_add_cases program)
+    list(TRANSFORM ARGN PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
+    target_sources(${program} PRIVATE ${ARGN})
+    henge_cases_unoptimised(${program} ${ARGN})
+endfunction()
+
+henge_add_cases(test_simulation_kit simulation/test_operations.c)
+target_link_libraries(test_simulation_kit PRIVATE operations)
