@@ -123,13 +123,31 @@ function(henge_link_mutants target)
     target_link_libraries(${target} PUBLIC ${ARGN})
 endfunction()
 
+set(HENGE_MUTANT_HEADERS ${PROJECT_SOURCE_DIR}/base/mutant.h)
+if(HENGE_REPLICATION)
+    list(APPEND HENGE_MUTANT_HEADERS ${PROJECT_SOURCE_DIR}/replication/lib/mutant.h)
+endif()
+
+# Sets `variable` to the names of all mutants. The index of each is its number.
+function(henge_mutant_names variable)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${HENGE_MUTANT_HEADERS})
+    set(names "")
+    foreach(header IN LISTS HENGE_MUTANT_HEADERS)
+        file(READ ${header} text)
+        string(REGEX MATCHALL "\n    MUTANT_[A-Z0-9_]+" lines "${text}")
+        list(APPEND names ${lines})
+    endforeach()
+    list(TRANSFORM names REPLACE "\n    MUTANT_(.*)" "\\1")
+    list(REMOVE_ITEM names COUNT)
+    set(${variable} ${names} PARENT_SCOPE)
+endfunction()
+
 # Registers GROUP_finds_MUTANT, which expects the case of the program GROUP_mutants whose name starts
 # with `case` to fail with that mutant.
 function(henge_mutant_test group mutant case)
-    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/base/mutant.h)
-    file(STRINGS ${PROJECT_SOURCE_DIR}/base/mutant.h mutants REGEX "^    MUTANT_")
+    henge_mutant_names(mutants)
     string(TOLOWER ${group}_finds_${mutant} name)
-    list(FIND mutants "    MUTANT_${mutant}," number)
+    list(FIND mutants ${mutant} number)
     henge_sim_test(${name} TIER ci PROGRAM ${group}_mutants ARGUMENTS --filter ${case}*)
     set_tests_properties(${name} PROPERTIES ENVIRONMENT PLANTED_MUTANT=${number}
         PASS_REGULAR_EXPRESSION "Failing: 1 . Crashing: 0")

@@ -3,9 +3,9 @@
 #include "base/mutant.h"
 #include <stdlib.h>
 
-enum mutant mutant_active;
+int mutant_active;
 
 __attribute__((constructor)) static void mutant_choose(void) {
     const char *number = getenv("PLANTED_MUTANT");
-    mutant_active = number != NULL ? (enum mutant)strtol(number, NULL, 10) : MUTANT_NONE;
+    mutant_active = number != NULL ? (int)strtol(number, NULL, 10) : MUTANT_NONE;
 }

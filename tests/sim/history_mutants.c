@@ -10,7 +10,7 @@
 enum { SEEDS_MAX = 100 };
 enum { WRONG_DATA = 1U << FINDING_WRITE_LOST | 1U << FINDING_STALE_READ };
 
-enum mutant mutant_active;
+int mutant_active;
 
 static const struct search {
     enum mutant mutant;
@@ -37,7 +37,7 @@ static struct findings run(const char *name, uint64_t seed, enum mutant mutant) 
     while (strcmp(options.script->name, name) != 0) {
         options.script++;
     }
-    mutant_active = mutant;
+    mutant_active = (int)mutant;
     if (!history_run(&options, &result)) {
         abort();
     }

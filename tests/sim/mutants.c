@@ -22,8 +22,7 @@
 
 enum { SEEDS = 3, LIMIT_SECONDS = 60 };
 
-extern enum mutant mutant_active;
-enum mutant mutant_active;
+int mutant_active;
 
 struct bug {
     enum mutant mutant;
@@ -91,7 +90,7 @@ static void play_in_child(const struct scene *scene, uint64_t seed, int pipe_fd)
 static struct outcome play(enum mutant mutant, const struct scene *scene, uint64_t seed) {
     struct outcome outcome = {0};
     int fds[2], status = 0;
-    mutant_active = mutant;
+    mutant_active = (int)mutant;
     fflush(stdout);
     if (pipe(fds) != 0) {
         perror("pipe");

@@ -10,8 +10,7 @@
 
 enum { SEEDS = 4, COMBINATION_SEEDS = 20 /* those clusters are small */ };
 
-extern enum mutant mutant_active;
-enum mutant mutant_active;
+int mutant_active;
 
 static bool nobody_dies(const struct impact_result *impact) {
     const struct impact_scope *all = &impact->scopes[SCOPE_REACHABLE];
@@ -181,7 +180,7 @@ static bool keeps_promise(const struct rule *rule, uint64_t seed) {
 
 /* Returns the first seed that breaks the promise, or 0. */
 static unsigned failing_seed(const struct rule *rule, enum mutant mutant) {
-    mutant_active = mutant;
+    mutant_active = (int)mutant;
     const unsigned seeds = rule->mutant == MUTANT_NONE ? COMBINATION_SEEDS : SEEDS;
     for (unsigned seed = 1; seed <= seeds; seed++) {
         if (!keeps_promise(rule, seed)) {

@@ -12,8 +12,7 @@
 
 enum { SEEDS = 60, BUDGET_MS = 20000 };
 
-extern enum mutant mutant_active;
-enum mutant mutant_active;
+int mutant_active;
 
 static const struct bug {
     enum mutant mutant;
@@ -70,7 +69,7 @@ static bool read_back(void) {
 
 static bool is_found(const struct bug *bug) {
     uint64_t seed = 1;
-    mutant_active = bug->mutant;
+    mutant_active = (int)bug->mutant;
     for (draw(seed); !fails(0) && seed < SEEDS; draw(++seed)) {
         scenario_deinit(&scenario);
     }

@@ -50,11 +50,8 @@ data_oracle_directs(handoffs.c quorum/counts.c quorum/departures.c)
 
 # The same program with the mutants of base/mutant.h. mutant_protocol has the lower layers.
 if(TARGET mutant_protocol)
-    set(header ${PROJECT_SOURCE_DIR}/base/mutant.h)
-    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${header})
-    file(READ ${header} names)
-    string(REGEX MATCHALL "\n    MUTANT_[A-Z0-9_]+" names "${names}")
-    list(TRANSFORM names REPLACE "\n    MUTANT_(.*)" "\"\\1\"")
+    henge_mutant_names(names)
+    list(TRANSFORM names REPLACE ".+" "\"\\0\"")
     list(JOIN names "," names)
 
     add_executable(data_oracle_mutants EXCLUDE_FROM_ALL main.c)

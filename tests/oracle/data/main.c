@@ -77,19 +77,20 @@ static bool parse_number(const char *text, uint64_t *number_out) {
 #ifdef HENGE_MUTANTS
 #include "base/mutant.h"
 
-enum mutant mutant_active;
+int mutant_active;
 
-/* CMake extracts MUTANT_NAMES from the enum. */
+/* CMake extracts MUTANT_NAMES from the enums. */
 static bool enable_mutant(const char *text) {
     static const char *const names[] = {MUTANT_NAMES};
-    _Static_assert(sizeof(names) / sizeof(names[0]) == MUTANT_COUNT + 1, "one name per line");
+    enum { COUNT = sizeof(names) / sizeof(names[0]) };
+    _Static_assert(COUNT >= (int)MUTANT_COUNT, "one name per line");
     uint64_t number;
     if (!parse_number(text, &number)) {
-        for (number = 0; number < MUTANT_COUNT && strcmp(names[number], text) != 0; number++) {
+        for (number = 0; number < COUNT && strcmp(names[number], text) != 0; number++) {
         }
     }
-    mutant_active = number < MUTANT_COUNT ? (enum mutant)number : MUTANT_NONE;
-    return number < MUTANT_COUNT;
+    mutant_active = number < COUNT ? (int)number : MUTANT_NONE;
+    return number < COUNT;
 }
 #else
 static bool enable_mutant(const char *text) {

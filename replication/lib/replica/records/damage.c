@@ -1,8 +1,8 @@
 /* replication/lib/replica/records/damage.c - see damage.h. */
 #include "replication/lib/replica/records/damage.h"
 #include "base/hash.h"
-#include "base/mutant.h"
 #include "core/storage/data_file.h"
+#include "replication/lib/mutant.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* listing.c - see listing.h. */
 #include "replication/lib/replica/records/listing.h"
 #include "base/hash.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 
 struct listing *listing_init(void *memory, const struct scan *given) {
     struct listing *listing = memory;

@@ -2,7 +2,7 @@
 #include "replication/lib/replica/rules/clock_judge.h"
 #include "base/assert.h"
 #include "base/min_max.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 #include <stdlib.h>
 
 /* Later times are clamped to this, so that no difference overflows. */

@@ -2,7 +2,7 @@
 #include "replication/lib/replica/rules/continuity.h"
 #include "base/assert.h"
 #include "base/min_max.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 
 enum event { EVENT_PROOF, EVENT_ROLLBACK, EVENT_UP };
 

@@ -4,7 +4,7 @@
 #include "replication/lib/replica/rules/floor.h"
 #include "base/assert.h"
 #include "base/min_max.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 
 static void allow_for(struct stored_words *bounds, struct stored_words words) {
     bounds->floor = max_of(bounds->floor, words.floor);

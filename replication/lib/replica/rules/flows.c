@@ -23,7 +23,7 @@
 #include "base/assert.h"
 #include "base/inlining.h"
 #include "base/min_max.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 
 #define INTERVAL_NS (10 * NS_PER_MS) /* the shortest, unless the flow drains */
 enum { DECAY = 8 };                  /* each interval replaces 1 / DECAY of the measured rate */

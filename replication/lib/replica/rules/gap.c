@@ -2,7 +2,7 @@
 #include "replication/lib/replica/rules/gap.h"
 #include "base/assert.h"
 #include "base/min_max.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 
 /* Only a graceful stop with an empty list saves an infinite floor. */
 void gap_init(struct gap *gap, uint64_t floor) {

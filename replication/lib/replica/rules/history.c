@@ -1,6 +1,6 @@
 /* history.c - see history.h. */
 #include "replication/lib/replica/rules/history.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 #include "replication/lib/replica/rules/floor.h"
 
 static const struct history_run *latest(const struct disk_history *history) {

@@ -2,7 +2,7 @@
 #include "replication/lib/replica/rules/lag_judge.h"
 #include "base/assert.h"
 #include "base/min_max.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 
 enum { RATIO = 5 };
 /* A late sample adds one point per margin of delay, and a timely one takes some away. */

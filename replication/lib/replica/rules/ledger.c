@@ -1,7 +1,7 @@
 /* ledger.c - see ledger.h. */
 #include "replication/lib/replica/rules/ledger.h"
 #include "base/assert.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 #include <string.h>
 
 void ledger_begin_close(struct ledger *ledger) {

@@ -6,7 +6,7 @@
 #include "replication/lib/replica/rules/unsettled.h"
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 #include "replication/lib/replica/memory/lists.h"
 #include <limits.h>
 

@@ -1,7 +1,7 @@
 /* copies.c - see copies.h. */
 #include "replication/lib/topology/health/copies.h"
 #include "base/hash.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 
 static struct copy_lag lag_find(const struct copy_lags *lags, uint32_t peer) {
     const uint32_t *seconds = map_find(&lags->seconds, peer);

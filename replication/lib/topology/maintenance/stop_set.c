@@ -1,7 +1,7 @@
 /* replication/lib/topology/maintenance/stop_set.c - see stop_set.h. */
 #include "replication/lib/topology/maintenance/stop_set.h"
 #include "base/hash.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 #include "replication/lib/topology/health/copies.h"
 #include <stdio.h>
 

@@ -17,7 +17,7 @@ target_link_options(test_replica PRIVATE LINKER:--wrap=henge_topology_poll)
 # test_operations.c sees and alters the requests.
 target_link_options(test_replica PRIVATE LINKER:--wrap=messenger_request_parts)
 
-# With each of these mutants of base/mutant.h, the named case must fail.
+# With each of these mutants of replication/lib/mutant.h, the named case must fail.
 if(HENGE_SANITIZE STREQUAL "")
     henge_test_program(replica_mutants test_flow.c test_rebuild.c test_recovery_rules.c traffic.c
         test_garbage.c test_clocks.c test_rollbacks.c rules/test_clock_judge.c rules/test_continuity.c

@@ -15,9 +15,9 @@
  * Should it coordinate before that, it ignores a pause, and completes any drain but ends a join
  * early, even in an abort. The next change then evens out the load. */
 #include "replication/lib/topology/coordinator/changes/steps.h"
-#include "base/mutant.h"
 #include "core/record/change_phase.h"
 #include "core/record/quorum.h"
+#include "replication/lib/mutant.h"
 #include "replication/lib/topology/coordinator/changes/step_choice.h"
 #include "replication/lib/topology/coordinator/changes/switching.h"
 #include "replication/lib/topology/coordinator/draft/assignment.h"

@@ -1,8 +1,8 @@
 /* replication/lib/topology/coordinator/changes/switching.c - what ends a change or one of its
  * steps: the arrival of its receivers, and the switch of its members to their next weights. */
 #include "replication/lib/topology/coordinator/changes/switching.h"
-#include "base/mutant.h"
 #include "core/record/change_phase.h"
+#include "replication/lib/mutant.h"
 #include <string.h>
 
 /* How many members that were taken out on request are remembered after they have gone. */

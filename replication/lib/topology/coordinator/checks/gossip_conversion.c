@@ -5,7 +5,7 @@
  * So each owner's digest (ring/owned_digest.h) must be the one that the new record gives it. An
  * application that moves data by other means has no digest, and states only its replica count. */
 #include "replication/lib/topology/coordinator/checks/gossip_conversion.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 #include "ring/owned_digest.h"
 
 static enum henge_status refuse_replicas(const struct draft *draft, const char *name,

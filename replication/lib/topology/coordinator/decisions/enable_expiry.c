@@ -8,7 +8,7 @@
  * If a member is down and the others do not know its engine, because they have all restarted
  * since, the operation times out and the coordinator logs that member's name. */
 #include "replication/lib/topology/coordinator/decisions/enable_expiry.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 
 static bool is_wanted(const struct survey *survey) {
     for (size_t i = 0; i < survey->count; i++) {

@@ -6,7 +6,7 @@
  * down, however, a write may be stored on only a bare majority, and no coordinator may survive the
  * next failure. Each epoch is then followed by a checkpoint: an epoch that changes nothing else. */
 #include "replication/lib/topology/coordinator/failover/checkpoints.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 
 /* How long a checkpoint waits for members that are still syncing or pacing their reports. */
 enum { STRAGGLERS_MS = 1000 };

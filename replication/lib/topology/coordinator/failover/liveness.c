@@ -7,8 +7,8 @@
  * evidence. */
 #include "replication/lib/topology/coordinator/failover/liveness.h"
 #include "base/clock.h"
-#include "base/mutant.h"
 #include "core/record/change_phase.h"
+#include "replication/lib/mutant.h"
 #include "replication/lib/topology/coordinator/failover/set_aside.h"
 #include <string.h>
 

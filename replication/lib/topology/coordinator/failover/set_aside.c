@@ -27,7 +27,7 @@
  * - A change that gives ranges to a member that is set aside waits until that member returns or is
  *   taken out. */
 #include "replication/lib/topology/coordinator/failover/set_aside.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 
 /* --- The rules --- */
 

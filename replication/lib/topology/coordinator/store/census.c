@@ -24,8 +24,8 @@
 #include "replication/lib/topology/coordinator/store/census.h"
 #include "base/clock.h"
 #include "base/hash.h"
-#include "base/mutant.h"
 #include "core/record/quorum.h"
+#include "replication/lib/mutant.h"
 #include "replication/lib/topology/coordinator/gossip/election.h"
 #include <string.h>
 

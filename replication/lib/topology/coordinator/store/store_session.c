@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/min_max.h"
-#include "base/mutant.h"
+#include "replication/lib/mutant.h"
 #include "replication/lib/topology/coordinator/recovery_epochs.h"
 #include "replication/lib/topology/coordinator/salt_tag.h"
 #include <inttypes.h>
