@@ -1,7 +1,7 @@
 # The data oracle: a replicated store on real runtimes under random faults. See main.c.
 set(DATA_ORACLE_SOURCES
     application.c data_dir.c directed.c faults.c handoffs.c liveness.c member.c network.c older.c
-    only.c safety.c scenario.c tally.c trace.c view.c world.c writes.c
+    no_optional_modes.c only.c safety.c scenario.c tally.c trace.c view.c world.c writes.c
     quorum/requests.c quorum/copies.c quorum/counts.c quorum/departures.c quorum/losses.c)
 
 add_library(data_oracle_objects OBJECT ${DATA_ORACLE_SOURCES})

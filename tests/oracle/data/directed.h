@@ -22,11 +22,6 @@ struct directed {
 extern const struct directed handoff_scenarios[];   /* handoffs.c */
 extern const struct directed departure_scenarios[]; /* quorum/departures.c */
 extern const struct directed count_scenarios[];     /* quorum/counts.c */
-extern const struct directed directed_scenarios[];  /* replica/directed.c */
-extern const struct directed lease_scenarios[];     /* replica/leases.c */
-extern const struct directed list_scenarios[];      /* replica/lists.c */
-extern const struct directed page_scenarios[];      /* replica/pages.c */
-extern const struct directed rebuild_scenarios[];   /* replica/rebuilds.c */
 
 /* A mutant may derail a script, which does not count as catching the mutant. */
 extern bool directed_ignores_preconditions;

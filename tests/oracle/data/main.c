@@ -1,16 +1,13 @@
 /* tests/oracle/data/main.c - the data oracle: henge never loses an acknowledged write, and moves
  * every write to its owners once the faults stop. world.h describes the model, and safety.h and
- * liveness.h the checks. managed/model.h does the same for --managed, and
- * replica/application.h for --replica.
+ * liveness.h the checks. optional_modes.h is how the replication layer adds its modes.
  *
  * Exit code 0: every seed passed. 1: a seed failed. 2: wrong usage or no temporary directory. */
 #include "tests/oracle/data/data_dir.h"
 #include "tests/oracle/data/directed.h"
-#include "replication/tests/oracle/data/managed/model.h"
-#include "replication/tests/oracle/data/managed/scenario.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/only.h"
-#include "replication/tests/oracle/data/replica/scenario.h"
+#include "tests/oracle/data/optional_modes.h"
 #include "tests/oracle/data/scenario.h"
 #include "tests/oracle/data/tally.h"
 #include <getopt.h>
@@ -27,24 +24,14 @@ enum { SEED_LIMIT_S = 120 };
 
 static const char usage[] =
     "usage: data_oracle [OPTION]...\n"
-    "  --managed      test the managed topology instead of gossip mode\n"
-    "  --replica      test henge/replica.h on a managed topology\n"
-    "  --directed S   run scenario S of handoffs.c, quorum/departures.c or\n"
-    "                 replica/{directed,leases,lists,pages}.c\n"
+    "  --directed S   run scenario S of handoffs.c or quorum/{counts,departures}.c\n"
     "                 instead of random faults\n"
     "  --policy P     in gossip mode, without --directed: ring.policy, cache (default) or storage\n"
     "  --quorum WHO   like --policy storage, with quorum reads, deletes and lost disks; all, some or\n"
     "                 none of the members declare their quorum to the transfers\n"
     "  --careless     with --quorum: only write to quorums, and break the manual's other rules\n"
     "  --long-keep    with --quorum: a keep_ms of 15 s, so stores omit marker updates as by default\n"
-    "  --partitions   in a managed topology: start with partitions, or convert under faults\n"
-    "                 (the default for even seeds, without --directed, --only or --older)\n"
-    "  --leases       like --replica, with read leases and drifting clocks; may follow --directed\n"
-    "  --damage       like --replica, with damaged copies in every seed; may follow --leases\n"
-    "  --postpone     like --replica, with postponed updates and stops; may follow --leases\n"
-    "  --older LIB    like --replica, with upgrades from and downgrades to this libhenge.so\n"
-    "  --only NAME    inject only this fault, such as wipe_disk, or run only this check of\n"
-    "                 only.c; may be repeated\n"
+    "  --only NAME    inject only this fault, such as faults_crash; may be repeated\n"
     "  --seed N       the first seed (1); without --seeds, run only this one, in this process\n"
     "  --seeds COUNT  how many seeds to run, each in a child process (100)\n"
     "  --stop         stop at the first seed that fails\n"
@@ -52,13 +39,14 @@ static const char usage[] =
     "  --key K        the same, with only the transfers and writes of key K\n"
     "  --debug        the same, with debug log lines\n"
     "  --mutant M     enable a mutant of base/mutant.h, by name or number\n"
-    "                 (data_oracle_mutants only), or one of managed/model.h by name\n";
+    "                 (data_oracle_mutants only)\n";
 
 struct options {
     uint64_t first_seed, seeds;
-    bool is_mixed; /* every other seed has partitions */
+    bool is_varied; /* see vary_seed in optional_modes.h */
+    bool needs_optional_mode;
     bool stops;
-    void (*run)(void);
+    run_function *run;
     struct text mode; /* the options that have chosen it */
     const char *mutant;
 };
@@ -99,27 +87,58 @@ static bool enable_mutant(const char *text) {
 }
 #endif
 
-static const struct option known[] = {{"seed", required_argument, NULL, 's'},
-                                      {"seeds", required_argument, NULL, 'n'},
-                                      {"stop", no_argument, NULL, 'x'},
-                                      {"verbose", no_argument, NULL, 'v'},
-                                      {"key", required_argument, NULL, 'k'},
-                                      {"debug", no_argument, NULL, 'd'},
-                                      {"mutant", required_argument, NULL, 'm'},
-                                      {"managed", no_argument, NULL, 't'},
-                                      {"replica", no_argument, NULL, 'r'},
-                                      {"directed", required_argument, NULL, 'e'},
-                                      {"only", required_argument, NULL, 'o'},
-                                      {"partitions", no_argument, NULL, 'p'},
-                                      {"leases", no_argument, NULL, 'l'},
-                                      {"damage", no_argument, NULL, 'g'},
-                                      {"older", required_argument, NULL, 'u'},
-                                      {"postpone", no_argument, NULL, 'w'},
-                                      {"policy", required_argument, NULL, 'y'},
-                                      {"quorum", required_argument, NULL, 'q'},
-                                      {"careless", no_argument, NULL, 'c'},
-                                      {"long-keep", no_argument, NULL, 'K'},
-                                      {NULL, 0, NULL, 0}};
+static const struct option common_options[] = {
+    {"seed", required_argument, NULL, 's'},   {"seeds", required_argument, NULL, 'n'},
+    {"stop", no_argument, NULL, 'x'},         {"verbose", no_argument, NULL, 'v'},
+    {"key", required_argument, NULL, 'k'},    {"debug", no_argument, NULL, 'd'},
+    {"mutant", required_argument, NULL, 'm'}, {"directed", required_argument, NULL, 'e'},
+    {"only", required_argument, NULL, 'o'},   {"policy", required_argument, NULL, 'y'},
+    {"quorum", required_argument, NULL, 'q'}, {"careless", no_argument, NULL, 'c'},
+    {"long-keep", no_argument, NULL, 'K'}};
+
+enum {
+    COMMON_OPTIONS = sizeof(common_options) / sizeof(common_options[0]),
+    FIRST_MODE_OPTION = 256
+};
+
+/* Returns the table for getopt_long. */
+static const struct option *all_options(void) {
+    static struct option all[COMMON_OPTIONS + MODE_OPTIONS_MAX + 1];
+    memcpy(all, common_options, sizeof(common_options));
+    for (int i = 0; i < MODE_OPTIONS_MAX && optional_modes.options[i].name != NULL; i++) {
+        const struct mode_option *option = &optional_modes.options[i];
+        all[COMMON_OPTIONS + i] =
+            (struct option){.name = option->name,
+                            .has_arg = option->parse != NULL ? required_argument : no_argument,
+                            .val = FIRST_MODE_OPTION + i};
+    }
+    return all;
+}
+
+static bool parse_mode_option(const struct mode_option *option, struct options *options) {
+    text_append(&options->mode, " --%s", option->name);
+    if (option->run != NULL) {
+        options->run = option->run;
+    } else {
+        options->needs_optional_mode = true;
+    }
+    if (option->enable != NULL) {
+        option->enable();
+    }
+    if (option->parse == NULL) {
+        return true;
+    }
+    text_append(&options->mode, " %s", optarg);
+    return option->parse(optarg);
+}
+
+/* Returns the mode that runs the scenario, or NULL if there is none of this name. */
+static run_function *direct(const char *name) {
+    if (scenario_direct(name)) {
+        return scenario_run;
+    }
+    return optional_modes.direct != NULL ? optional_modes.direct(name) : NULL;
+}
 
 /* The options of gossip mode. */
 static bool parse_gossip_option(int option, struct text *mode) {
@@ -137,33 +156,19 @@ static bool parse_gossip_option(int option, struct text *mode) {
 
 static bool parse_options(int argc, char **argv, struct options *options) {
     bool is_valid = true, has_seed = false;
+    const struct option *known = all_options();
     uint64_t key = KEYS_MAX;
     for (int option; is_valid && (option = getopt_long(argc, argv, "", known, NULL)) != -1;) {
         tracing.is_verbose |= option == 'v' || option == 'k' || option == 'd';
         tracing.is_debug |= option == 'd';
         options->stops |= option == 'x';
-        if (option == 't' || option == 'r') {
-            options->run = option == 't' ? managed_scenario_run : replica_scenario_run;
-            text_append(&options->mode, option == 't' ? " --managed" : " --replica");
+        if (option >= FIRST_MODE_OPTION) {
+            is_valid =
+                parse_mode_option(&optional_modes.options[option - FIRST_MODE_OPTION], options);
         } else if (option == 'e') {
-            options->run = scenario_direct(optarg) ? scenario_run : replica_scenario_run;
+            options->run = direct(optarg);
             text_append(&options->mode, " --directed %s", optarg);
-            is_valid = options->run == scenario_run || replica_scenario_direct(optarg);
-        } else if (option == 'p') {
-            model.wants_partitions = true;
-            text_append(&options->mode, " --partitions");
-        } else if (option == 'l' || option == 'g') {
-            options->run = replica_scenario_run;
-            text_append(&options->mode, option == 'l' ? " --leases" : " --damage");
-            (option == 'l' ? replica_scenario_use_leases : replica_scenario_use_damage)();
-        } else if (option == 'w') {
-            options->run = replica_scenario_run;
-            text_append(&options->mode, " --postpone");
-            replica_scenario_use_postponement();
-        } else if (option == 'u') {
-            options->run = replica_scenario_run;
-            text_append(&options->mode, " --older %s", optarg);
-            is_valid = older_load(optarg);
+            is_valid = options->run != NULL;
         } else if (option == 'y' || option == 'q' || option == 'c' || option == 'K') {
             is_valid = parse_gossip_option(option, &options->mode);
         } else if (option == 'o') {
@@ -178,7 +183,9 @@ static bool parse_options(int argc, char **argv, struct options *options) {
         } else if (option == 'm') {
             options->mutant = optarg;
             directed_ignores_preconditions = true;
-            is_valid = model_enable_mutant(optarg) || enable_mutant(optarg);
+            is_valid =
+                (optional_modes.enable_mutant != NULL && optional_modes.enable_mutant(optarg)) ||
+                enable_mutant(optarg);
         } else {
             is_valid = option != '?';
         }
@@ -188,20 +195,21 @@ static bool parse_options(int argc, char **argv, struct options *options) {
         options->seeds = 100;
     }
     const bool is_directed = strstr(options->mode.chars, "--directed") != NULL;
-    options->is_mixed =
-        options->run != scenario_run && !only_is_set() && !older_is_loaded() && !is_directed;
+    options->is_varied = options->run != scenario_run && !only_is_set() && !is_directed;
     is_valid &=
         !world.parameters.has_storage_policy || (options->run == scenario_run && !is_directed);
     is_valid &= world.parameters.declarers != NO_QUORUM_STORE
                     ? world.parameters.has_storage_policy
                     : !world.parameters.is_careless && !world.parameters.keeps_long;
-    return is_valid && optind == argc && (!model.wants_partitions || options->run != scenario_run);
+    return is_valid && optind == argc &&
+           (!options->needs_optional_mode || options->run != scenario_run);
 }
 
 static void run_seed(const struct options *options, uint64_t seed, struct result *result) {
     world.seed = seed;
-    /* Only partitions move in steps. */
-    model.wants_partitions |= options->is_mixed && seed % 2 == 0;
+    if (options->is_varied && optional_modes.vary_seed != NULL) {
+        optional_modes.vary_seed();
+    }
     world.network_heals_ms = NEVER;
     options->run();
     *result = (struct result){.failures = failures,
@@ -265,7 +273,7 @@ int main(int argc, char **argv) {
     char in_memory[] = "/dev/shm/henge-data-oracle-XXXXXX";
     char on_disk[] = "/tmp/henge-data-oracle-XXXXXX";
     if (!parse_options(argc, argv, &options)) {
-        fputs(usage, stderr);
+        fprintf(stderr, "%s%s", usage, optional_modes.usage);
         return 2;
     }
     struct result *result =

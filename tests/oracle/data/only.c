@@ -1,17 +1,10 @@
 /* tests/oracle/data/only.c - see only.h. */
 #include "tests/oracle/data/only.h"
-#include "replication/tests/oracle/data/managed/faults.h"
+#include "tests/oracle/data/optional_modes.h"
 #include "tests/oracle/data/quorum/losses.h"
-#include "replication/tests/oracle/data/replica/faults.h"
 #include <string.h>
 
 enum { NAMES_MAX = 16 };
-
-static const char *const checks[] = {
-    "crash_loop",  "dead_joiners",     "failover_check", "firewall_check", "gray_check",
-    "load",        "maintenance",      "overload",       "planned_work",   "rollback",
-    "split_check", "wrong_conversion", "expiry",         "old_engine",     "scans",
-    "groups",      "lost_writes",      "wrong_clock",    "rebuild",        "restores"};
 
 static const char *names[NAMES_MAX];
 static uint32_t names_count;
@@ -30,11 +23,18 @@ static bool is_fault(const char *name, const struct fault *faults) {
     return faults->name != NULL;
 }
 
+static bool is_known(const char *name) {
+    for (size_t i = 0; i < MODE_FAULT_TABLES_MAX && optional_modes.faults[i] != NULL; i++) {
+        if (is_fault(name, optional_modes.faults[i])) {
+            return true;
+        }
+    }
+    return is_fault(name, gossip_faults) || is_fault(name, disk_faults) ||
+           is_among(name, optional_modes.checks, optional_modes.checks_count);
+}
+
 bool only_add(const char *name) {
-    if (names_count == NAMES_MAX ||
-        !(is_among(name, checks, sizeof(checks) / sizeof(checks[0])) ||
-          is_fault(name, gossip_faults) || is_fault(name, disk_faults) ||
-          is_fault(name, managed_faults) || is_fault(name, replica_faults))) {
+    if (names_count == NAMES_MAX || !is_known(name)) {
         return false;
     }
     names[names_count++] = name;

@@ -7,7 +7,7 @@
 
 #include <stdbool.h>
 
-/* Adds a name from a table of faults, or one of the checks in only.c. Returns false if there is
+/* Adds a name from a table of faults, or a check of an optional mode. Returns false if there is
  * none of this name. */
 bool only_add(const char *name);
 bool only_is_set(void);

@@ -2,8 +2,8 @@
 #include "tests/oracle/data/world.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/network.h"
+#include "tests/oracle/data/optional_modes.h"
 #include "tests/oracle/data/trace.h"
-#include "replication/tests/support/operations.h"
 #include <string.h>
 
 struct world world;
@@ -52,7 +52,9 @@ static void heal_network(void) {
 void world_run(uint64_t ms) {
     for (const uint64_t end_ms = world.now_ms + ms; world.now_ms < end_ms;) {
         world.now_ms += TICK_MS;
-        operations_now_ms = world.now_ms;
+        if (optional_modes.begin_tick != NULL) {
+            optional_modes.begin_tick();
+        }
         network_tick();
         if (world.network_heals_ms <= world.now_ms) {
             heal_network();

@@ -6,8 +6,7 @@
  *
  * With --quorum, it also reads and deletes, and loses disks: see quorum/requests.h.
  *
- * With --managed, another store runs on the same hosts and network: see managed/model.h. With
- * --replica, that store is henge/replica.h itself: see replica/application.h.
+ * The replication layer runs other stores on the same hosts and network: see optional_modes.h.
  *
  * A run is a function of its seed. It is single-threaded, and a process makes only one. */
 #ifndef TESTS_ORACLE_DATA_WORLD_H

@@ -1,4 +1,5 @@
 # Adds --managed and --replica to the programs of tests/oracle/data.
+target_sources(data_oracle_objects PRIVATE optional_modes.c)
 foreach(name application disks epochs faults fetches gray gray_check history joiners liveness
         messages mistakes model operator primary replica scenario store)
     target_sources(data_oracle_objects PRIVATE managed/${name}.c)

@@ -19,6 +19,12 @@ struct stage {
 
 extern struct stage stage;
 
+extern const struct directed directed_scenarios[]; /* directed.c */
+extern const struct directed lease_scenarios[];    /* leases.c */
+extern const struct directed list_scenarios[];     /* lists.c */
+extern const struct directed page_scenarios[];     /* pages.c */
+extern const struct directed rebuild_scenarios[];  /* rebuilds.c */
+
 /* Deletes all other keys, runs the scenario, ends its faults and reads the key on every member. */
 void stage_play(void (*scenario)(void));
 
