@@ -168,7 +168,7 @@ enum mutant {
     MUTANT_JOINER_REMOVED_IN_OUTAGE,
     MUTANT_RETIRED_MEMBER_VOTES,
     MUTANT_VOTE_RELEASED_UNASKED,
-    /* The request path of henge/primary.h. The data oracle needs the replication layer for these. */
+    /* The request path of henge/primary.h. Only the tests in replication/ find these. */
     MUTANT_RESTART_KEEPS_EPOCH,
     MUTANT_DOWN_OWNERS_NOT_COUNTED,
     MUTANT_EMPTY_DISK_VOTES,
