@@ -1,3 +1,8 @@
+# A test of the runtime skips its cases that need the replication layer if this variable is set.
+if(NOT HENGE_REPLICATION)
+    list(APPEND HENGE_TEST_ENVIRONMENT WITHOUT_REPLICATION=1)
+endif()
+
 add_subdirectory(support)
 add_subdirectory(unit)
 add_subdirectory(stress)

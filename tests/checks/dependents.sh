@@ -108,6 +108,7 @@ with_cargo() {
     create_crate owners ""
     expect 0 'cart:9 belongs to ["a", "b"]' cargo run
     [[ $(ldd target/debug/application) != *libhenge* ]] || fail "libhenge is not linked statically"
+    [ -z "${WITHOUT_REPLICATION:-}" ] || return 0
     expect 0 " T henge_replica_create" nm target/debug/build/henge-*/out/lib/libhenge.a
     expect 1 "" grep network/etcd.c target/debug/build/henge-*/out/build/compile_commands.json
 

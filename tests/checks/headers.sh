@@ -50,6 +50,7 @@ END
     cat <<'END'
     return next_ns <= now_ns;
 }
+#ifndef WITHOUT_REPLICATION
 static int topology(struct henge_topology *topology, uint64_t now_ns) {
     uint64_t next_ns;
 END
@@ -58,6 +59,7 @@ END
     henge_topology_destroy(topology);
     return next_ns < now_ns;
 }
+#endif
 
 int main(void) {
     static const char *const settings[][2] = {{"name", "a"}, {"bind", "127.0.0.1:0"},
@@ -72,7 +74,6 @@ int main(void) {
     const struct henge_transfers_options in_memory = {.size_bytes = sizeof(in_memory),
                                                       .is_empty = true};
     struct henge_transfers *keys;
-    struct henge_topology *managed;
     char link[] = "link";
     henge_config_init(&config, HENGE_PRESET_LOCAL);
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
@@ -96,7 +97,10 @@ int main(void) {
     code += henge_transfers_create(node, &in_memory, &keys) != HENGE_OK;
     code += transfers(keys, 1) + transfers(keys, 2000000000) + !is_running;
     henge_transfers_destroy(keys);
+#ifndef WITHOUT_REPLICATION
+    struct henge_topology *managed;
     code += henge_topology_create(node, NULL, &managed, NULL, 0) != HENGE_OK || topology(managed, 1);
+#endif
     henge_close(node, 0);
     return code;
 }
@@ -114,7 +118,7 @@ fetch from 0 members
 fetch from 0 members
 END
 expect 0 "" gcc -std=c11 -Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror -I "$top/include" \
-    "$scratch/examples.c" -o "$scratch/examples" -L "$build" -lhenge
+    ${WITHOUT_REPLICATION:+-DWITHOUT_REPLICATION} "$scratch/examples.c" -o "$scratch/examples" -L "$build" -lhenge
 expect 0 "" env LD_LIBRARY_PATH="$build" "$scratch/examples"
 printf '%s\n' "$said" | diff "$scratch/expected" - || fail "the examples print something else"
 finish

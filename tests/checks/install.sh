@@ -43,7 +43,7 @@ version=$(pkg-config --modversion henge)
 says="henge $version: "
 expect 0 "henge $version" "$prefix/bin/henge" --version
 expect 0 "henged $version" "$prefix/bin/henged" --version
-expect 0 "henge-kv $version" "$prefix/bin/henge-kv" --version
+[ -n "${WITHOUT_REPLICATION:-}" ] || expect 0 "henge-kv $version" "$prefix/bin/henge-kv" --version
 for manifest in python/pyproject.toml rust/Cargo.toml rust/Cargo.lock; do
     expect 0 "version = \"$version\"" grep ^version "$top/bindings/$manifest"
 done

@@ -26,3 +26,4 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 TOOLS = os.path.abspath(os.environ.get("HENGE_BIN", ROOT / "build/release/tools"))
 SKIPPED = 77  # the exit code of a test that cannot run on this machine
+HAS_REPLICATION = "WITHOUT_REPLICATION" not in os.environ  # ctest sets it for such a build

@@ -31,6 +31,7 @@ henge_daemon_test(test_transport TIER ci)
 target_compile_definitions(test_transport PRIVATE BUILT_WITH_IO_URING=$<BOOL:${URING_FOUND}>)
 henge_daemon_test(test_isolation TIER ci SANITIZED long)
 henge_daemon_test(test_commands TIER ci SANITIZED long)
+target_compile_definitions(test_commands PRIVATE BUILT_WITH_REPLICATION=$<BOOL:${HENGE_REPLICATION}>)
 # henge bench runs them.
 add_dependencies(integration_tests bench_cluster bench_lookup bench_ring_change bench_swap)
 henge_daemon_test(test_verbs TIER ci SANITIZED long)

@@ -29,6 +29,7 @@ export HENGE_KEY_FILE=missing.key # the demo must ignore the user's settings
 PATH=$work/bin "$top/tools/demo" 2>&1 | tee "$work/output"
 ! grep 'not found' "$work/output" || fail "the demo runs a program that its setup does not install"
 
+[ -z "${WITHOUT_REPLICATION:-}" ] || exit 0 # only the store needs redis-cli
 rm "$work/bin/redis-cli"
 ! PATH=$work/bin "$top/tools/demo" >"$work/output" 2>&1 || fail "the demo passed without redis-cli"
 head -n 1 "$work/output" | grep redis-cli || fail "the demo does not begin by naming a missing program"

@@ -7,7 +7,9 @@ man=${HENGE_INSTALLED_BIN:?}/../share/man
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-for page in man1/henge.1 man5/henged.conf.5 man8/henged.8 man8/henge-kv.8; do
+pages=(man1/henge.1 man5/henged.conf.5 man8/henged.8)
+[ -n "${WITHOUT_REPLICATION:-}" ] || pages+=(man8/henge-kv.8)
+for page in "${pages[@]}"; do
     name=${page#*/}
     zcat "$man/$page.gz" >"$work/$name"
     # The date check would fail on a machine whose clock is behind.

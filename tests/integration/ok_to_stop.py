@@ -10,7 +10,7 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from tests.harness import TOOLS  # noqa: E402
+from tests.harness import HAS_REPLICATION, TOOLS  # noqa: E402
 from tests.harness.daemons import DEADLINE_S, DaemonTest  # noqa: E402
 
 MANUAL = os.path.join(os.path.dirname(__file__), "../../docs")
@@ -55,6 +55,7 @@ class OkToStopTest(DaemonTest):
         dead, = self.request("n1", verb="members")["former"]
         self.assertEqual(dead["keeps_keys_until_ms"] - dead["since_ms"], 600000)
 
+    @unittest.skipUnless(HAS_REPLICATION, "needs a managed topology")
     def test_exit_codes_and_output(self):
         self.start("watcher", "--weight", "0")
         for number in range(6):
@@ -110,6 +111,7 @@ class OkToStopTest(DaemonTest):
         self.assertEqual(done.returncode, 3, done.stdout + done.stderr)
         self.assertRegex(done.stdout, r"(?s)^NOT SAFE .* n6: .*OWNERS")
 
+    @unittest.skipUnless(HAS_REPLICATION, "needs a managed topology")
     def test_rolling_restart_of_the_manual(self):
         self.restart_all("replication/operating.md", "--managed -n 4 --zones a,b,c")
 

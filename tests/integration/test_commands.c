@@ -83,8 +83,10 @@ Test(commands, of_henge_report_what_is_wrong) {
         {"henge bench route --members 10 --down 3 --rounds 1 --json", 0, "locate_many, cold"},
         {"henge bench swap --rounds 1 --json", 0, "\"bench\""},
         {"henge bench ring_change --rounds 1 --json", 0, "\"bench\""},
+#if BUILT_WITH_REPLICATION
         {"henge bench topology --nodes 4 --epochs 1 --json", 0, "\"epoch to 99%\""},
         {"henge bench failover --case 2 --rounds 1 --json", 0, "crash: first write"},
+#endif
         {"henge bench cluster --nodes 1", 2, "'1'"},
         {"henge bench cluster --phases bogus", 2, "bogus"},
         {"henge bench cluster --nodes 3 --idle 1 --phases idle --json", 0, "\"bench\""},

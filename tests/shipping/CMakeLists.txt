@@ -3,7 +3,9 @@ if(NOT HENGE_SANITIZE STREQUAL "" OR HENGE_COVERAGE OR CMAKE_CROSSCOMPILING)
     return()
 endif()
 henge_check_test(check_dashboard TIER ci SCRIPT dashboard.py)
-henge_check_test(images TIER long SCRIPT images SERIAL TIMEOUT 7200)
+if(HENGE_REPLICATION) # it builds the images of kv and rocks too
+    henge_check_test(images TIER long SCRIPT images SERIAL TIMEOUT 7200)
+endif()
 
 # The rest need a build with all optional parts.
 if(NOT TARGET henge_kv OR NOT TARGET henge_rocks OR NOT TARGET henge_http)

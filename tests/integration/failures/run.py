@@ -18,6 +18,7 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from tests.harness import HAS_REPLICATION  # noqa: E402
 from tests.harness.namespaces import isolated, require_namespaces  # noqa: E402
 from tests.harness.process import print_logs  # noqa: E402
 import alerts  # noqa: E402
@@ -199,7 +200,8 @@ def main():
     if untested:
         sys.exit(f"no scenario expects these alerts: {', '.join(sorted(untested))}")
     require_namespaces()
-    names = options.names or list(SCENARIOS)
+    names = options.names or [name for name, case in SCENARIOS.items()
+                              if HAS_REPLICATION or not case.is_managed]
     rows = []
     with concurrent.futures.ThreadPoolExecutor(len(names)) as pool:
         for size in options.sizes:

@@ -29,6 +29,7 @@ class Scenario:
     logged: str = ""  # text that the log must also contain
     mentioned: str = ""  # text that the alerts' annotations must contain
     loops_whole_failure: bool = False  # instead of its final state: see alerts.py
+    is_managed: bool = False  # it needs the replication layer
 
 
 UNHARMED = Scenario(None, [], READY, [], is_exhaustive=True)
@@ -315,7 +316,7 @@ def managed(cluster, stores=3):
 
 
 @scenario(["members_down", "change_stalled"], READY, ["HengeOwnerDown", "HengeChangeStalled"],
-          is_exhaustive=True)
+          is_exhaustive=True, is_managed=True)
 def replacement_never_starts(cluster):
     """The old member stops gracefully, so only the topology considers it down."""
     nodes = managed(cluster)
@@ -327,7 +328,7 @@ def replacement_never_starts(cluster):
 
 
 @scenario(["store_unreachable", "keys_unavailable"], READY,
-          ["HengeStoreFailing", "HengeCriticalCondition"], is_exhaustive=True)
+          ["HengeStoreFailing", "HengeCriticalCondition"], is_exhaustive=True, is_managed=True)
 def only_coordinator_stopped(cluster):
     """Its keys cannot fail over."""
     nodes = managed(cluster, stores=1)
@@ -337,7 +338,7 @@ def only_coordinator_stopped(cluster):
     yield nodes[-1]
 
 
-@scenario(["store_unusable"], READY, ["HengeStoreFailing"], is_exhaustive=True)
+@scenario(["store_unusable"], READY, ["HengeStoreFailing"], is_exhaustive=True, is_managed=True)
 def store_wiped(cluster):
     nodes = managed(cluster)
     yield
@@ -346,7 +347,8 @@ def store_wiped(cluster):
 
 
 @scenario(["epoch_not_synced"], UNREADY,
-          ["HengeCriticalCondition", "HengeOwnerDown", "HengeWarningCondition"], is_exhaustive=True)
+          ["HengeCriticalCondition", "HengeOwnerDown", "HengeWarningCondition"], is_exhaustive=True,
+          is_managed=True)
 def data_dir_lost(cluster):
     nodes = managed(cluster)
     yield
