@@ -66,7 +66,7 @@ class Pod(Container):
         for each in self.spec.get("env", []):
             field = each.get("valueFrom", {}).get("fieldRef")
             value = fields[field["fieldPath"]] if field else each.get("value") or secret_of(each)
-            # replication/tests/stores/test_kubernetes.py covers the ConfigMap, with a real API server.
+            # The test store_kubernetes covers the ConfigMap, with a real API server.
             self.environment[each["name"]] = value.replace("kubernetes:///", "file:///mnt/")
 
     def await_handler(self, handler):
