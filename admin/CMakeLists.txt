@@ -31,21 +31,21 @@ henge_tool_parts(admin_core
     events/handlers.c json/json_info.c json/json_view.c requests/node_changes.c
     support/background_join.c support/worker.c)
 henge_tool_parts(admin_requests
-    load/kinds.c load/load_metrics.c load/recorder.c load/summary.c load/timeline.c
-    requests/load_survey.c
-    events/known_members.c json/json_conditions.c json/json_topology.c json/ring_report.c
+    ../replication/admin/load/kinds.c ../replication/admin/load/load_metrics.c ../replication/admin/load/recorder.c ../replication/admin/load/summary.c ../replication/admin/load/timeline.c
+    ../replication/admin/load/load_survey.c
+    events/known_members.c json/json_conditions.c ../replication/admin/topology/json_topology.c json/ring_report.c
     requests/application.c requests/application_metrics.c requests/broadcast_request.c
-    requests/certificate_metric.c requests/unreachable_metric.c requests/export_request.c
+    ../replication/admin/topology/certificate_metric.c requests/unreachable_metric.c ../replication/admin/topology/export_request.c
     requests/config_request.c requests/down_sample.c requests/key_requests.c requests/messages.c
-    requests/metrics_text.c requests/own_topology.c requests/reload.c requests/remote.c
+    requests/metrics_text.c ../replication/admin/topology/own_topology.c requests/reload.c requests/remote.c
     requests/requests.c requests/gossip_stop.c requests/stop_request.c
     requests/member_stores.c
     requests/transfers_drain.c requests/transfers_init.c requests/transfers_metric.c support/callback.c)
 henge_tool_parts(admin_server support/listen.c server.c support/web_page.c)
 henge_tool_parts(admin_interface admin.c)
-henge_tool_parts(replica_server replica_server/commands.c replica_server/cpus.c
-    replica_server/directory.c replica_server/ring_state.c replica_server/server.c
-    replica_server/signals.c replica_server/workers.c)
+henge_tool_parts(replica_server ../replication/admin/replica_server/commands.c ../replication/admin/replica_server/cpus.c
+    ../replication/admin/replica_server/directory.c ../replication/admin/replica_server/ring_state.c ../replication/admin/replica_server/server.c
+    ../replication/admin/replica_server/signals.c ../replication/admin/replica_server/workers.c)
 set(HENGE_ADMIN_PARTS
     admin_server admin_requests admin_core admin_settings admin_log ring_plan tools_common)
 set(HENGE_ADMIN_PARTS ${HENGE_ADMIN_PARTS} PARENT_SCOPE)

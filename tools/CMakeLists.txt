@@ -7,13 +7,13 @@ henge_tool_parts(henge_command
     henge/cluster/directory.c henge/cluster/options.c henge/cluster/processes.c
     henge/cluster/status.c henge/cluster/up.c henge/inspect/check.c henge/inspect/events.c
     henge/inspect/explain.c henge/inspect/explain_member.c henge/inspect/info.c
-    henge/inspect/load.c henge/inspect/lookup_stream.c
+    ../replication/tools/henge/load.c henge/inspect/lookup_stream.c
     henge/inspect/lookup.c henge/inspect/members.c henge/inspect/status.c henge/inspect/top.c
     henge/inspect/top_screen.c henge/inspect/wait.c henge/keys/keygen.c henge/keys/keys.c
     henge/manage/changes.c henge/manage/config.c henge/manage/evict.c henge/manage/report_check.c
     henge/programs.c
-    henge/ring/ring.c henge/ring/ring_diff.c henge/ring/ring_plan.c henge/topology/topology.c
-    henge/topology/topology_backup.c henge/topology/topology_show.c henge/topology/ok_to_stop.c)
+    henge/ring/ring.c henge/ring/ring_diff.c henge/ring/ring_plan.c ../replication/tools/henge/topology.c
+    ../replication/tools/henge/topology_backup.c henge/topology/topology_show.c henge/topology/ok_to_stop.c)
 henge_tool_parts(daemon_loader daemon/flags.c daemon/loader.c)
 henge_tool_parts(daemon_service daemon/lint.c daemon/notify.c daemon/startup.c)
 henge_tool_parts(henged_settings henged/options.c)

@@ -1,5 +1,5 @@
 /* topology_words.h - describes a managed topology in words, for both the command and the web page.
- * admin/json/json_topology.h defines the documents. Any thread. */
+ * replication/admin/topology/json_topology.h defines the documents. Any thread. */
 #ifndef ADMIN_COMMON_TOPOLOGY_WORDS_H
 #define ADMIN_COMMON_TOPOLOGY_WORDS_H
 

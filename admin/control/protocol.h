@@ -24,8 +24,8 @@
  *                                             first, then one event per line until the client
  *                                             closes the connection
  *     metrics                                 {"text": Prometheus text}
- *     load        [with_keys], [with_history] see admin/requests/load_survey.h
- *     load report [points], [age_ms]          this member only: admin/load/recorder.h
+ *     load        [with_keys], [with_history] see replication/admin/load/load_survey.h
+ *     load report [points], [age_ms]          this member only: replication/admin/load/recorder.h
  *     join        addresses ["host:port",..], [timeout_ms]
  *     leave       [timeout_ms]
  *     set-meta    pairs {"key":"value"}       null instead of a value removes the pair
@@ -42,7 +42,7 @@
  *     keys                                    the fingerprints of the keys
  *     keys install  secret {key, [ring_salt]}, [timeout_ms]; "secret" is never logged
  *     keys use, keys remove  fingerprint, [timeout_ms]
- *     topology                                see admin/json/json_topology.h
+ *     topology                                see replication/admin/topology/json_topology.h
  *     topology history, topology export
  *     topology plan, topology change  changes [{kind, [name], [new_name], [weight]}], [if_epoch],
  *                 [timeout_ms]                the kinds are the commands of `henge topology`

@@ -11,10 +11,10 @@
 #include "admin/events/handlers.h"
 #include "admin/events/known_members.h"
 #include "admin/requests/application.h"
-#include "admin/requests/certificate_metric.h"
-#include "admin/requests/load_survey.h"
+#include "replication/admin/topology/certificate_metric.h"
+#include "replication/admin/load/load_survey.h"
 #include "admin/requests/reload.h"
-#include "admin/requests/own_topology.h"
+#include "replication/admin/topology/own_topology.h"
 #include "admin/requests/remote.h"
 #include "admin/support/web_page.h"
 

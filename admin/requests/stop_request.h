@@ -14,7 +14,7 @@
 #ifndef ADMIN_REQUESTS_STOP_REQUEST_H
 #define ADMIN_REQUESTS_STOP_REQUEST_H
 
-#include "admin/requests/own_topology.h"
+#include "replication/admin/topology/own_topology.h"
 
 topology_function stop_request;
 /* The same in gossip mode, where "epoch" is 0, and the reply also has "reaches_majority". The

@@ -1,3 +1,2 @@
-# The simulation kit, for henge_storage_simulate, the benchmark, the oracles and the unit tests.
-henge_room(simulation
-    SOURCES linearizability.c network.c store.c table.c)
+# The simulated network, on which the simulator's histories, the oracles and the unit tests run whole nodes.
+henge_room(simulation SOURCES network.c)

@@ -4,7 +4,7 @@
  *     /api/status, info, members, ring        as `henge status --json` and so on
  *     /api/topology, topology/history         as `henge topology show --json` and `history --json`
  *     /api/topology/ok-to-stop?members=A,B&zones=Z&ticket=T   see admin/requests/stop_request.h
- *     /api/load                               with history: admin/requests/load_survey.h
+ *     /api/load                               with history: replication/admin/load/load_survey.h
  *     /api/events?count=N                     the last events; without a count, all that are kept
  *     /api/lookup?key=K&count=N               as `henge lookup K -n N --explain --json`
  *     /api/circle                             the ring as a picture: circle.h

@@ -17,7 +17,7 @@
 #include "henge/henge.h"
 #include "henge/replica.h"
 #include "services/simulation/network.h"
-#include "services/simulation/store.h"
+#include "replication/lib/simulation/store.h"
 
 enum member_state {
     MEMBER_RUNNING,

@@ -3,7 +3,7 @@
 #ifndef REPLICATION_BENCH_STORE_DISK_H
 #define REPLICATION_BENCH_STORE_DISK_H
 
-#include "services/simulation/table.h"
+#include "replication/lib/simulation/table.h"
 
 struct disk {
     struct simtable table;

@@ -68,7 +68,7 @@ add_library(server_frontend OBJECT
     updates/strings.c updates/updates.c)
 # libhenge-admin does not export the parts that the servers share with henge/server.h.
 foreach(part cpus directory ring_state)
-    target_sources(server_frontend PRIVATE ${PROJECT_SOURCE_DIR}/admin/replica_server/${part}.c)
+    target_sources(server_frontend PRIVATE ${PROJECT_SOURCE_DIR}/replication/admin/replica_server/${part}.c)
 endforeach()
 target_include_directories(server_frontend PUBLIC ${PROJECT_SOURCE_DIR})
 # In sanitizer builds, the static library exposes internal symbols that clash with the servers'.

@@ -6,7 +6,7 @@
  *
  * Without its volume, a member of a managed cluster looks like a new one. So a member that has a
  * topology store runs in gossip mode only if its disk has already done so. */
-#include "admin/replica_server/directory.h"
+#include "replication/admin/replica_server/directory.h"
 #include "base/min_max.h"
 #include "replication/servers/kv/kv.h"
 

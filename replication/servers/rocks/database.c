@@ -14,7 +14,7 @@
  * depends on KV_MEMTABLE_MB, but hardly on the size of the data. */
 #include "replication/servers/rocks/database.h"
 
-#include "admin/replica_server/directory.h"
+#include "replication/admin/replica_server/directory.h"
 #include "replication/servers/frontend/support/log.h"
 #include "replication/servers/frontend/support/remedy.h"
 #include "replication/servers/frontend/frontend.h"

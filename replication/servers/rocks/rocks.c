@@ -7,7 +7,7 @@
  * worker. The cluster fields of INFO are refreshed every 50 ms. */
 #include "replication/servers/rocks/rocks.h"
 
-#include "admin/replica_server/directory.h"
+#include "replication/admin/replica_server/directory.h"
 #include "replication/servers/frontend/connections/watch.h"
 #include "replication/servers/frontend/process/dismissal.h"
 #include "replication/servers/frontend/process/process.h"

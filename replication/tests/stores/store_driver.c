@@ -7,7 +7,7 @@
  *   close N                                  an empty line
  *
  * The URL `memory` opens the simulation kit's store, which is made of application callbacks. */
-#include "services/simulation/store.h"
+#include "replication/lib/simulation/store.h"
 #include <henge/topology_store.h>
 #include <poll.h>
 #include <stdio.h>

@@ -6,7 +6,7 @@
  * requests continue, and that nothing acts on a file before it is durable. */
 #include "base/clock.h"
 #include "henge/replica.h"
-#include "services/simulation/store.h"
+#include "replication/lib/simulation/store.h"
 #include "replication/lib/topology/coordinator/interface.h"
 #include "tests/support/nodes.h"
 #include <ftw.h>

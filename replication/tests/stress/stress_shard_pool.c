@@ -10,8 +10,8 @@
 #include "base/random.h"
 #include "replication/lib/replica/state/state.h"
 #include "services/simulation/array.h"
-#include "services/simulation/linearizability.h"
-#include "services/simulation/store.h"
+#include "replication/lib/simulation/linearizability.h"
+#include "replication/lib/simulation/store.h"
 #include "tests/support/nodes.h"
 #include <pthread.h>
 #include <sched.h>

@@ -8,7 +8,7 @@
 #define REPLICATION_TESTS_SUPPORT_OPERATIONS_H
 
 #include "henge/replica.h"
-#include "services/simulation/linearizability.h"
+#include "replication/lib/simulation/linearizability.h"
 
 /* The last three are updates, which reply with the value that they have found. */
 enum action {

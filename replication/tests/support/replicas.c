@@ -3,7 +3,7 @@
 #include "base/clock.h"
 #include "replication/lib/replica/verify.h"
 #include "services/simulation/network.h"
-#include "services/simulation/store.h"
+#include "replication/lib/simulation/store.h"
 #include "tests/support/nodes.h"
 #include <ftw.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* tests/unit/simulation/test_linearizability.c - the checker agrees with an exhaustive search, and
  * copes with hot keys. */
 #include "base/random.h"
-#include "services/simulation/linearizability.h"
+#include "replication/lib/simulation/linearizability.h"
 #include <criterion/criterion.h>
 
 enum { SMALL = 8, LARGE = 5000, CLIENTS_MAX = 64 };

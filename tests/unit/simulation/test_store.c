@@ -1,6 +1,6 @@
 /* tests/unit/simulation/test_store.c - the simulated topology store fails as it is told to. */
 #include "base/clock.h"
-#include "services/simulation/store.h"
+#include "replication/lib/simulation/store.h"
 #include <criterion/criterion.h>
 #include <string.h>
 

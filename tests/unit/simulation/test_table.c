@@ -1,6 +1,6 @@
 /* tests/unit/simulation/test_table.c - the in-memory table agrees with an array of versions. */
 #include "base/random.h"
-#include "services/simulation/table.h"
+#include "replication/lib/simulation/table.h"
 #include <criterion/criterion.h>
 
 enum { KEYS = 600, KEYS_PER_HASH = 3, STEPS = 20000 };

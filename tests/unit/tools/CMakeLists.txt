@@ -8,9 +8,9 @@ henge_unit_test(test_henge TIER quick
         test_hostile_replies.c
         test_keygen.c
         test_load.c
-        ${PROJECT_SOURCE_DIR}/admin/load/kinds.c
-        ${PROJECT_SOURCE_DIR}/admin/load/summary.c
-        ${PROJECT_SOURCE_DIR}/admin/load/timeline.c
+        ${PROJECT_SOURCE_DIR}/replication/admin/load/kinds.c
+        ${PROJECT_SOURCE_DIR}/replication/admin/load/summary.c
+        ${PROJECT_SOURCE_DIR}/replication/admin/load/timeline.c
         test_ring_diff.c
         test_show.c
         test_table.c

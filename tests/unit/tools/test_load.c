@@ -1,7 +1,7 @@
 /* What `henge load` makes of the members' reports. */
 #include "admin/common/json_tools.h"
-#include "admin/load/summary.h"
-#include "admin/load/timeline.h"
+#include "replication/admin/load/summary.h"
+#include "replication/admin/load/timeline.h"
 #include "tools/henge/cli/show.h"
 
 #include <criterion/criterion.h>

@@ -1,5 +1,5 @@
 // Capacity, throughput, latency and hot keys of a storage cluster, from /api/load. The server decides
-// which members stand out (admin/load/summary.c). page.js has the helpers.
+// which members stand out (replication/admin/load/summary.c). page.js has the helpers.
 'use strict';
 
 const LOAD_POLL_MS = 200; // while the members are being asked

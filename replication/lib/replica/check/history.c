@@ -3,7 +3,7 @@
 #include "replication/lib/replica/check/expect.h"
 #include "replication/lib/replica/records/expiry.h"
 #include "services/simulation/array.h"
-#include "services/simulation/linearizability.h"
+#include "replication/lib/simulation/linearizability.h"
 #include <inttypes.h>
 #include <stdio.h>
 

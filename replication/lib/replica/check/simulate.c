@@ -10,7 +10,7 @@
 #include "replication/lib/replica/check/disk.h"
 #include "replication/lib/replica/verify.h"
 #include "services/simulation/network.h"
-#include "services/simulation/store.h"
+#include "replication/lib/simulation/store.h"
 #include <errno.h>
 #include <stdio.h>
 

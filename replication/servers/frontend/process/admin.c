@@ -2,7 +2,7 @@
  * drain` hands off the keys. */
 #include "replication/servers/frontend/process/admin.h"
 
-#include "admin/replica_server/ring_state.h"
+#include "replication/admin/replica_server/ring_state.h"
 #include "replication/servers/frontend/access/credentials.h"
 #include "replication/servers/frontend/process/dismissal.h"
 #include "replication/servers/frontend/process/health.h"

@@ -4,7 +4,7 @@
 #ifndef REPLICATION_SERVERS_FRONTEND_PROCESS_PINNING_H
 #define REPLICATION_SERVERS_FRONTEND_PROCESS_PINNING_H
 
-#include "admin/replica_server/cpus.h"
+#include "replication/admin/replica_server/cpus.h"
 #include "replication/servers/frontend/process/settings.h"
 
 struct pinning {

@@ -1,7 +1,7 @@
 /* service.c - see service.h. */
 #include "replication/servers/frontend/process/service.h"
 
-#include "admin/common/standing.h"
+#include "replication/admin/topology/standing.h"
 #include "replication/servers/frontend/support/log.h"
 #include "tools/daemon/notify.h"
 

@@ -2,7 +2,7 @@
  * `standalone-rocks`, which also marks the data directory as that of such a server. */
 #include "replication/servers/frontend/process/standalone.h"
 
-#include "admin/replica_server/directory.h"
+#include "replication/admin/replica_server/directory.h"
 
 #include <dirent.h>
 #include <errno.h>

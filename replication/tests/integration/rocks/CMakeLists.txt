@@ -6,7 +6,7 @@ set(storage batch.c block.c damage.c database.c helper.c logs.c reads.c scan.c s
     totals.c walk.c ../frontend/support/allocator.c ../frontend/support/buffer.c
     ../frontend/support/log.c ../frontend/support/clock.c ../frontend/support/sizes.c)
 list(TRANSFORM storage PREPEND ${rocks}/)
-add_library(rocks_storage OBJECT ${storage} ${PROJECT_SOURCE_DIR}/admin/replica_server/directory.c)
+add_library(rocks_storage OBJECT ${storage} ${PROJECT_SOURCE_DIR}/replication/admin/replica_server/directory.c)
 target_include_directories(rocks_storage PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(rocks_storage PRIVATE daemon_parts henge_stores_shared PkgConfig::ROCKSDB)
 set(libraries rocks_storage daemon_parts henge_stores_shared PkgConfig::ROCKSDB Threads::Threads)

@@ -9,7 +9,7 @@
 #include "base/random.h"
 #include "core/record/fault_report.h"
 #include "core/record/space_report.h"
-#include "services/simulation/store.h"
+#include "replication/lib/simulation/store.h"
 #include "replication/lib/topology/coordinator/interface.h"
 #include <criterion/criterion.h>
 

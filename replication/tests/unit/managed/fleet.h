@@ -7,7 +7,7 @@
 #define REPLICATION_TESTS_UNIT_MANAGED_FLEET_H
 
 #include "henge/henge.h"
-#include "services/simulation/store.h"
+#include "replication/lib/simulation/store.h"
 
 enum { FLEET_MEMBERS = 6, FLEET_KEYS = 96, FLEET_FETCHES = 16, FLEET_KEEP_MS = 3000 };
 enum { FLEET_LOG_BYTES = 1 << 18, FLEET_RECORD_BYTES = 1 << 16, FLEET_PATH_BYTES = 128 };

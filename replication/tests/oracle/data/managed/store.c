@@ -3,7 +3,7 @@
 #include "base/clock.h"
 #include "core/record/topology_record.h"
 #include "services/simulation/array.h"
-#include "services/simulation/store.h"
+#include "replication/lib/simulation/store.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
 #include <inttypes.h>
