@@ -1,5 +1,4 @@
-# libhenge-admin (henge/admin.h and henge/server.h).
-# As in cmake/library.cmake, both the shared and the static library
+# libhenge-admin (henge/admin.h). As in cmake/library.cmake, both the shared and the static library
 # export only henge_*. henged links the same objects, because it runs server.h on its main thread.
 function(henge_tool_settings target)
     target_include_directories(${target} PUBLIC ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
@@ -13,6 +12,18 @@ function(henge_tool_parts target)
     if(NOT HENGE_FUZZ)
         henge_rarely_runs(${target})
     endif()
+endfunction()
+
+# Joins objects into a member of libhenge-admin.a that exports only henge_MEMBER_*, and sets `variable` to it.
+function(henge_admin_member variable member)
+    set(joined ${CMAKE_CURRENT_BINARY_DIR}/henge-${member}.o)
+    add_custom_command(OUTPUT ${joined}
+        COMMAND ${CMAKE_LINKER} -r --unique -o ${joined} ${ARGN}
+        COMMAND ${CMAKE_OBJCOPY} --wildcard "--keep-global-symbol=henge_${member}_*"
+            "--remove-section=.gnu.lto_*" "--remove-section=.gnu.debuglto_*" ${joined}
+        DEPENDS ${ARGN}
+        COMMAND_EXPAND_LISTS VERBATIM)
+    set(${variable} ${joined} PARENT_SCOPE)
 endfunction()
 
 henge_tool_parts(tools_common
@@ -31,21 +42,17 @@ henge_tool_parts(admin_core
     events/handlers.c json/json_info.c json/json_view.c requests/node_changes.c
     support/background_join.c support/worker.c)
 henge_tool_parts(admin_requests
-    ../replication/admin/load/kinds.c ../replication/admin/load/load_metrics.c ../replication/admin/load/recorder.c ../replication/admin/load/summary.c ../replication/admin/load/timeline.c
-    ../replication/admin/load/load_survey.c
-    events/known_members.c json/json_conditions.c ../replication/admin/topology/json_topology.c json/ring_report.c
+    events/known_members.c json/json_conditions.c json/ring_report.c
     requests/application.c requests/application_metrics.c requests/broadcast_request.c
-    ../replication/admin/topology/certificate_metric.c requests/unreachable_metric.c ../replication/admin/topology/export_request.c
+    requests/unreachable_metric.c
     requests/config_request.c requests/down_sample.c requests/key_requests.c requests/messages.c
-    requests/metrics_text.c ../replication/admin/topology/own_topology.c requests/reload.c requests/remote.c
+    requests/metrics_text.c requests/reload.c requests/remote.c
     requests/requests.c requests/gossip_stop.c requests/stop_request.c
     requests/member_stores.c
     requests/transfers_drain.c requests/transfers_init.c requests/transfers_metric.c support/callback.c)
+henge_without_replication(admin_requests requests/hooks_absent.c)
 henge_tool_parts(admin_server support/listen.c server.c support/web_page.c)
 henge_tool_parts(admin_interface admin.c)
-henge_tool_parts(replica_server ../replication/admin/replica_server/commands.c ../replication/admin/replica_server/cpus.c
-    ../replication/admin/replica_server/directory.c ../replication/admin/replica_server/ring_state.c ../replication/admin/replica_server/server.c
-    ../replication/admin/replica_server/signals.c ../replication/admin/replica_server/workers.c)
 set(HENGE_ADMIN_PARTS
     admin_server admin_requests admin_core admin_settings admin_log ring_plan tools_common)
 set(HENGE_ADMIN_PARTS ${HENGE_ADMIN_PARTS} PARENT_SCOPE)
@@ -58,36 +65,24 @@ foreach(part admin_interface ${HENGE_ADMIN_PARTS})
     list(APPEND admin_objects $<TARGET_OBJECTS:${part}>)
 endforeach()
 
-add_library(henge_admin_shared SHARED ${admin_objects} $<TARGET_OBJECTS:replica_server>)
+add_library(henge_admin_shared SHARED ${admin_objects})
 set_target_properties(henge_admin_shared PROPERTIES
     OUTPUT_NAME henge-admin EXPORT_NAME admin LINKER_LANGUAGE C VERSION ${PROJECT_VERSION} SOVERSION 0
     INSTALL_RPATH $ORIGIN)
 target_link_options(henge_admin_shared PRIVATE LINKER:--gc-sections)
 target_link_libraries(henge_admin_shared PUBLIC henge_shared
-    PRIVATE henge_stores_shared PkgConfig::JANSSON Threads::Threads ${CMAKE_DL_LIBS})
+    PRIVATE PkgConfig::JANSSON Threads::Threads ${CMAKE_DL_LIBS})
 
 if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
-    # The server is a separate member, so that only its users have to link libhenge-stores.
-    set(server_objects $<TARGET_OBJECTS:replica_server>
-        "$<FILTER:$<TARGET_OBJECTS:tools_common>,INCLUDE,/parent_only[.]c[.]o>")
-    foreach(member admin server)
-        set(joined ${CMAKE_CURRENT_BINARY_DIR}/henge-${member}.o)
-        add_custom_command(OUTPUT ${joined}
-            COMMAND ${CMAKE_LINKER} -r --unique -o ${joined} ${${member}_objects}
-            COMMAND ${CMAKE_OBJCOPY} --wildcard "--keep-global-symbol=henge_${member}_*"
-                "--remove-section=.gnu.lto_*" "--remove-section=.gnu.debuglto_*" ${joined}
-            DEPENDS ${${member}_objects}
-            COMMAND_EXPAND_LISTS VERBATIM)
-        list(APPEND archive_members ${joined})
-    endforeach()
-    add_library(henge_admin_static STATIC ${archive_members})
+    henge_admin_member(joined admin ${admin_objects})
+    add_library(henge_admin_static STATIC ${joined})
 else()
-    add_library(henge_admin_static STATIC ${admin_objects} $<TARGET_OBJECTS:replica_server>)
+    add_library(henge_admin_static STATIC ${admin_objects})
 endif()
 set_target_properties(henge_admin_static PROPERTIES
     OUTPUT_NAME henge-admin EXPORT_NAME admin_static LINKER_LANGUAGE C)
-add_dependencies(henge_admin_static replica_server admin_interface ${HENGE_ADMIN_PARTS})
-target_link_libraries(henge_admin_static INTERFACE henge_stores_static ${CMAKE_DL_LIBS}
+add_dependencies(henge_admin_static admin_interface ${HENGE_ADMIN_PARTS})
+target_link_libraries(henge_admin_static INTERFACE henge_static ${CMAKE_DL_LIBS}
     $<BUILD_INTERFACE:PkgConfig::JANSSON> $<INSTALL_INTERFACE:jansson>)
 
 add_library(henge::admin ALIAS henge_admin_shared)
@@ -97,6 +92,9 @@ if(HENGE_INSTALL)
     install(TARGETS henge_admin_shared henge_admin_static EXPORT hengeTargets
         LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT admin NAMELINK_COMPONENT development
         ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
+    if(HENGE_REPLICATION)
+        set(HENGE_ADMIN_STORES "henge-stores ")
+    endif()
     configure_file(${PROJECT_SOURCE_DIR}/cmake/henge-admin.pc.in ${PROJECT_BINARY_DIR}/henge-admin.pc @ONLY)
     install(FILES ${PROJECT_BINARY_DIR}/henge-admin.pc
         DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)

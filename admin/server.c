@@ -16,8 +16,6 @@ enum {
     EMBEDDED_IN_USE_MS = 200
 };
 
-_Static_assert((int)ADMIN_CHECKS_PERIOD_MS == LOAD_PERIOD_MS, "the checks record the load");
-
 /* ---- start ---- */
 
 /* Creates the directory of the default control path. A directory that the user named must exist. */
@@ -51,7 +49,10 @@ enum henge_status admin_attach(struct henge_admin *admin, struct henge_node *nod
                                struct henge_topology *topology, const char **what_out) {
     const struct admin_options *options = admin->options;
     admin->node = node;
-    own_topology_init(&admin->topology, node, topology, options->is_embedded);
+    *what_out = "cannot start the operator interface";
+    if (!admin_hooks.open(admin, topology)) {
+        return HENGE_NO_MEMORY;
+    }
     event_log_init(&admin->event_log);
     *what_out = "cannot create a reader";
     enum henge_status status =
@@ -59,7 +60,6 @@ enum henge_status admin_attach(struct henge_admin *admin, struct henge_node *nod
     if (status != HENGE_OK) {
         return status;
     }
-    admin->load = (struct load_survey){.node = node, .reader = admin->reader};
     former_members_open(&admin->former, &options->config);
     known_members_open(&admin->known, &options->config, node, &admin->former);
     if (admin->events == NULL) { /* the node's earlier events are gone, so start from its view */
@@ -101,21 +101,11 @@ static void replies_forward(struct henge_admin *admin, uint64_t now_ms) {
     }
 }
 
-/* A node without a topology starts observing as soon as the cluster has an epoch. */
-static void topology_turn(struct henge_admin *admin, bool is_readable, uint64_t now_ms) {
-    if (admin->topology.topology == NULL) {
-        const struct henge_view *view;
-        henge_reader_begin(admin->reader, &view);
-        const bool is_managed = henge_view_epoch(view) != 0;
-        henge_reader_end(admin->reader);
-        if (is_managed) {
-            own_topology_observe(&admin->topology);
-        }
-    } else if (is_readable || now_ms >= admin->topology.due_ms) {
-        json_t *reply = own_topology_turn(&admin->topology, now_ms);
-        if (reply != NULL) {
-            reply_send(admin, admin->topology.client, reply, now_ms);
-        }
+static void hooks_turn(struct henge_admin *admin, bool is_topology_readable, uint64_t now_ms) {
+    uint64_t client;
+    json_t *reply = admin_hooks.turn(admin, is_topology_readable, now_ms, &client);
+    if (reply != NULL) {
+        reply_send(admin, client, reply, now_ms);
     }
 }
 
@@ -164,11 +154,11 @@ static void checks_run(struct henge_admin *admin, uint64_t now_ms) {
     known_members_check(&admin->known, now_ms);
     if (now_ms >= admin->checks_due_ms) {
         control_restore(admin, now_ms);
-        gossip_stop_turn(&admin->topology.gossip_stop, now_ms);
+        gossip_stop_turn(&admin->gossip_stop, now_ms);
         members_save(admin, now_ms, false);
         web_page_check(&admin->web, admin->options->control);
         handlers_log_drops(&admin->handlers);
-        load_recorder_turn(&admin->load.recorder, admin->node, clock_ms());
+        admin_hooks.record_load(admin);
         admin->checks_due_ms = now_ms + ADMIN_CHECKS_PERIOD_MS;
     }
 }
@@ -177,14 +167,13 @@ static void checks_run(struct henge_admin *admin, uint64_t now_ms) {
 static int wait_ms(const struct henge_admin *admin, uint64_t now_ms, uint64_t due_ms,
                    int control_ms) {
     const bool is_live = !admin->has_node_stopped;
-    const uint64_t others_ms[] = {
-        admin->checks_due_ms,
-        admin->known.missing_due_ms,
-        admin->event_log.window_end_ms,
-        admin->messages_due_ms,
-        admin->topology.due_ms,
-        is_live && remote_fd(&admin->remote) >= 0 ? admin->remote.due_ms : UINT64_MAX,
-        is_live && load_survey_fd(&admin->load) >= 0 ? admin->load.due_ms : UINT64_MAX};
+    const uint64_t others_ms[] = {admin->checks_due_ms,
+                                  admin->known.missing_due_ms,
+                                  admin->event_log.window_end_ms,
+                                  admin->messages_due_ms,
+                                  admin_hooks.waits(admin).due_ms,
+                                  is_live && remote_fd(&admin->remote) >= 0 ? admin->remote.due_ms
+                                                                            : UINT64_MAX};
     for (size_t i = 0; i < sizeof(others_ms) / sizeof(others_ms[0]); i++) {
         due_ms = others_ms[i] < due_ms ? others_ms[i] : due_ms;
     }
@@ -208,8 +197,9 @@ enum admin_wake admin_turn(struct henge_admin *admin, int wake_fd, uint64_t due_
     fds[MESSAGES] =
         readable(is_live && admin->messenger != NULL ? henge_messenger_fd(admin->messenger) : -1);
     fds[REMOTE] = readable(is_live ? remote_fd(&admin->remote) : -1);
-    fds[LOAD] = readable(is_live ? load_survey_fd(&admin->load) : -1);
-    fds[TOPOLOGY] = readable(is_live ? own_topology_fd(&admin->topology) : -1);
+    const struct hook_waits waits = admin_hooks.waits(admin);
+    fds[LOAD] = readable(is_live ? waits.load_fd : -1);
+    fds[TOPOLOGY] = readable(is_live ? waits.topology_fd : -1);
     fds[REPLIES] = readable(worker_fd(admin->worker));
     const size_t count = admin->server != NULL ? control_server_prepare(admin->server, now_ms,
                                                                         &fds[CONTROL], &timeout_ms)
@@ -225,7 +215,7 @@ enum admin_wake admin_turn(struct henge_admin *admin, int wake_fd, uint64_t due_
     if (fds[WAKE].revents != 0) {
         return ADMIN_WOKEN;
     }
-    topology_turn(admin, fds[TOPOLOGY].revents != 0, now_ms);
+    hooks_turn(admin, fds[TOPOLOGY].revents != 0, now_ms);
     if (fds[EVENTS].revents != 0) {
         event_feed_turn(admin, now_ms);
     }
@@ -239,7 +229,6 @@ enum admin_wake admin_turn(struct henge_admin *admin, int wake_fd, uint64_t due_
         control_server_turn(admin->server, now_ms, &fds[CONTROL], count);
     }
     remote_turn(&admin->remote, now_ms);
-    load_survey_turn(&admin->load, clock_ms());
     checks_run(admin, now_ms);
     return ADMIN_TURNED;
 }
@@ -267,9 +256,9 @@ void admin_detach(struct henge_admin *admin) {
     if (admin->events != NULL) {
         henge_events_unsubscribe(admin->events);
     }
-    own_topology_close(&admin->topology);
+    admin_hooks.close(admin);
+    gossip_stop_close(&admin->gossip_stop);
     remote_close(&admin->remote);
-    load_survey_close(&admin->load);
     if (admin->messenger != NULL) {
         henge_messenger_destroy(admin->messenger);
     }

@@ -24,7 +24,7 @@ enum {
 bool admin_listen(struct henge_admin *admin, struct reason *reason);
 
 /* Starts following the node, and subscribes to ADMIN_EVENTS unless the node's creator has set
- * admin->events. `topology` is as for own_topology_init. After a failure, *what_out names the
+ * admin->events. `topology` is as for admin_hooks.open. After a failure, *what_out names the
  * step. */
 enum henge_status admin_attach(struct henge_admin *admin, struct henge_node *node,
                                struct henge_topology *topology, const char **what_out);

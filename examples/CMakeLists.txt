@@ -20,13 +20,14 @@ if(TARGET henge_static)
     henge_example_test(example_network_check TIER quick PROGRAM example_network ARGUMENTS --check)
 
     pkg_check_modules(MICROHTTPD IMPORTED_TARGET libmicrohttpd)
-    if(TARGET example_replica AND MICROHTTPD_FOUND) # tested by tests/integration/quorum
+    pkg_check_modules(QUORUM_LMDB IMPORTED_TARGET lmdb)
+    if(HENGE_PROGRAMS AND QUORUM_LMDB_FOUND AND MICROHTTPD_FOUND) # tested by tests/integration/quorum
         add_executable(example_quorum
             quorum/admin.c quorum/changes.c quorum/disk.c quorum/http.c quorum/loop.c quorum/main.c
             quorum/mover.c quorum/quorum.c quorum/record.c quorum/repair.c quorum/replica.c quorum/rpc.c
             quorum/writer.c)
         target_link_libraries(example_quorum PRIVATE
-            henge_admin_shared PkgConfig::LMDB PkgConfig::MICROHTTPD Threads::Threads)
+            henge_admin_shared PkgConfig::QUORUM_LMDB PkgConfig::MICROHTTPD Threads::Threads)
     endif()
 endif()
 

@@ -7,15 +7,17 @@ henge_tool_parts(henge_command
     henge/cluster/directory.c henge/cluster/options.c henge/cluster/processes.c
     henge/cluster/status.c henge/cluster/up.c henge/inspect/check.c henge/inspect/events.c
     henge/inspect/explain.c henge/inspect/explain_member.c henge/inspect/info.c
-    ../replication/tools/henge/load.c henge/inspect/lookup_stream.c
+    henge/inspect/lookup_stream.c
     henge/inspect/lookup.c henge/inspect/members.c henge/inspect/status.c henge/inspect/top.c
     henge/inspect/top_screen.c henge/inspect/wait.c henge/keys/keygen.c henge/keys/keys.c
     henge/manage/changes.c henge/manage/config.c henge/manage/evict.c henge/manage/report_check.c
     henge/programs.c
-    henge/ring/ring.c henge/ring/ring_diff.c henge/ring/ring_plan.c ../replication/tools/henge/topology.c
-    ../replication/tools/henge/topology_backup.c henge/topology/topology_show.c henge/topology/ok_to_stop.c)
+    henge/ring/ring.c henge/ring/ring_diff.c henge/ring/ring_plan.c
+    henge/topology/topology_show.c henge/topology/ok_to_stop.c)
+henge_without_replication(henge_command henge/topology/hooks_absent.c)
 henge_tool_parts(daemon_loader daemon/flags.c daemon/loader.c)
 henge_tool_parts(daemon_service daemon/lint.c daemon/notify.c daemon/startup.c)
+henge_without_replication(daemon_service daemon/hooks_absent.c)
 henge_tool_parts(henged_settings henged/options.c)
 
 # What henge-kv and henge-rocks share with henged. The linker takes only the objects that they use.
@@ -35,12 +37,11 @@ if(TARGET henge_static)
         henged/preflight.c henged/service.c henged/watchdog.c)
     henge_tool_settings(henged)
     target_link_libraries(henged PRIVATE henged_settings daemon_loader daemon_service
-        ${HENGE_ADMIN_PARTS} henge_stores_static henge_static Threads::Threads)
+        ${HENGE_ADMIN_PARTS} henge_static Threads::Threads)
     install(TARGETS henged RUNTIME COMPONENT programs)
 
     # static/henged needs no shared library. It takes the objects, as their targets would bring some.
-    # It cannot load libcurl, so it has only the file store.
-    add_executable(henged_static EXCLUDE_FROM_ALL ${HENGE_OBJECTS} ../replication/lib/stores/network/store_open.c)
+    add_executable(henged_static EXCLUDE_FROM_ALL ${HENGE_OBJECTS})
     target_include_directories(henged_static PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
     foreach(part henged henged_settings daemon_loader daemon_service ${HENGE_ADMIN_PARTS})
         target_sources(henged_static PRIVATE # the library has parent_only.c too

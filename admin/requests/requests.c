@@ -8,9 +8,7 @@
 #include "admin/requests/member_stores.h"
 #include "admin/requests/state.h"
 #include "admin/json/json_conditions.h"
-#include "replication/admin/topology/json_topology.h"
 #include "admin/json/json_view.h"
-#include "replication/admin/load/load_metrics.h"
 #include "admin/requests/metrics_text.h"
 #include "admin/requests/node_changes.h"
 #include "admin/requests/transfers_drain.h"
@@ -30,35 +28,12 @@
 /* The ring's bytes take twice as many digits, which is three quarters of the longest reply. */
 enum { SAVED_BYTES_MAX = 24 * 1024 * 1024 };
 
-/* Answers a request inside a reader section: returns the reply, or a control_error. */
-typedef json_t *read_function(struct henge_admin *admin, const struct henge_view *view,
-                              const json_t *request);
-
 static read_function read_members, read_info, read_lookup, read_ring, read_plan, read_events,
-    read_metrics, read_nothing, read_load_report, evict_check;
+    read_metrics, evict_check;
+static amend_function info_amend, ring_amend, metrics_amend;
+static answer_function ok_to_stop;
 
-/* Adds to a reply what must not be waited for inside a section. */
-typedef void amend_function(struct henge_admin *admin, const json_t *request, json_t *reply);
-
-static amend_function info_amend, ring_amend, metrics_amend, load_amend;
-
-/* These return NULL if the reply follows later. */
-static topology_function topology_show, topology_history;
-
-static const struct verb {
-    const char *name;
-    read_function *read;
-    amend_function *amend;
-    worker_function *change; /* runs if there is no `read`, or if that returns NULL */
-    topology_function *topology;
-    bool with_hint; /* the answer depends on whether this node is in contact */
-    bool acts;      /* its `read` or `topology` does more than read */
-    bool is_local;  /* never for other members */
-    bool plans;     /* its `topology` runs on the server's thread */
-    bool needs_replicas;
-    bool needs_weights;   /* of the roster, if the placement is by partitions */
-    bool is_applications; /* an application's callback takes the place of `change` */
-} verbs[] = {
+static const struct request_verb verbs[] = {
     {"members", .read = read_members, .with_hint = true},
     {"info", .read = read_info, .amend = info_amend, .with_hint = true},
     {"lookup", .read = read_lookup, .with_hint = true, .needs_replicas = true},
@@ -67,8 +42,6 @@ static const struct verb {
     {"plan", .read = read_plan},
     {"events", .read = read_events},
     {"metrics", .read = read_metrics, .amend = metrics_amend},
-    {"load", .read = read_nothing, .amend = load_amend, .with_hint = true},
-    {"load report", .read = read_load_report},
     {"broadcast", .read = broadcast_request, .acts = true},
     {"join", .change = change_join, .is_local = true}, /* a seed can name a program to run */
     {"init", .change = transfers_init_command},
@@ -87,25 +60,20 @@ static const struct verb {
     {"keys install", .change = change_keys, .is_local = true},
     {"keys use", .change = change_keys, .is_local = true},
     {"keys remove", .change = change_keys, .is_local = true},
-    {"topology", .topology = topology_show, .with_hint = true},
-    {"topology history", .topology = topology_history, .with_hint = true},
-    {"topology export", .read = export_request, .amend = export_amend, .with_hint = true},
-    {"topology plan", .topology = own_topology_plan, .plans = true},
-    {"topology ok-to-stop", .topology = stop_request, .with_hint = true},
-    {"topology change", .topology = own_topology_change, .acts = true, .plans = true},
-};
+    {"topology ok-to-stop", .answer = ok_to_stop, .with_hint = true},
+    {0}};
 
-static const struct verb *verb_find(const char *name) {
-    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
-        if (strcmp(verbs[i].name, name) == 0) {
-            return &verbs[i];
+static const struct request_verb *verb_find(const struct request_verb *table, const char *name) {
+    for (const struct request_verb *verb = table; verb->name != NULL; verb++) {
+        if (strcmp(verb->name, name) == 0) {
+            return verb;
         }
     }
     return NULL;
 }
 
 /* Why another member may not ask this; NULL: it may. */
-static json_t *remote_refusal(const struct henge_admin *admin, const struct verb *verb,
+static json_t *remote_refusal(const struct henge_admin *admin, const struct request_verb *verb,
                               const json_t *request) {
     const char *refused = henge_status_text(HENGE_REFUSED);
     const char *own = henge_node_name(admin->node);
@@ -125,30 +93,11 @@ static json_t *remote_refusal(const struct henge_admin *admin, const struct verb
     return NULL;
 }
 
-static bool is_managed(const struct henge_admin *admin) {
+static json_t *read_run(struct henge_admin *admin, const struct request_verb *verb,
+                        const json_t *request) {
     const struct henge_view *view;
-    henge_reader_begin(admin->reader, &view);
-    const bool has_epoch = henge_view_epoch(view) != 0;
-    henge_reader_end(admin->reader);
-    return has_epoch;
-}
-
-static bool is_partitioned(const struct henge_admin *admin) {
-    const struct henge_view *view;
-    henge_reader_begin(admin->reader, &view);
-    const bool has_partitions =
-        henge_ring_partitions(henge_view_ring(view, HENGE_RING_CURRENT)) != 0;
-    henge_reader_end(admin->reader);
-    return has_partitions;
-}
-
-static json_t *read_run(struct henge_admin *admin, const struct verb *verb, const json_t *request) {
-    const struct henge_view *view;
-    if (verb->needs_replicas && is_managed(admin)) {
-        own_topology_learn_replicas(&admin->topology);
-    }
-    if (verb->needs_weights && is_partitioned(admin)) {
-        own_topology_learn_weights(&admin->topology);
+    if (verb->needs_replicas) {
+        admin->roster = admin_hooks.roster(admin, verb->needs_weights);
     }
     henge_reader_begin(admin->reader, &view);
     json_t *reply = verb->read(admin, view, request);
@@ -159,26 +108,11 @@ static json_t *read_run(struct henge_admin *admin, const struct verb *verb, cons
     return reply;
 }
 
-static json_t *topology_run(struct henge_admin *admin, const struct verb *verb, uint64_t client,
-                            const json_t *request) {
-    struct own_topology *own = &admin->topology;
-    if (verb->topology == stop_request && !is_managed(admin)) {
-        return gossip_stop_request(own, request);
-    }
-    own_topology_observe(own);
-    if (own->topology == NULL) {
-        return control_error(henge_status_text(HENGE_SYSTEM),
-                             "cannot observe the topology; see the daemon's log");
-    }
-    own->reader = admin->reader;
-    return verb->plans ? verb->topology(own, client, request)
-                       : own_topology_run(own, verb->topology, client, request);
-}
-
 static enum control_next own_request_handle(struct henge_admin *admin, uint64_t client,
                                             const json_t *request, json_t **reply_out) {
     const char *name = json_text(request, "verb", "");
-    const struct verb *verb = verb_find(name);
+    const struct request_verb *verb = verb_find(verbs, name);
+    verb = verb != NULL ? verb : verb_find(admin_hooks.verbs, name);
     if (verb == NULL) {
         *reply_out = control_error("invalid", "henged %s does not support the command \"%.64s\"",
                                    henge_version_text(), name);
@@ -188,8 +122,8 @@ static enum control_next own_request_handle(struct henge_admin *admin, uint64_t 
     if (reply == NULL && verb->read != NULL) {
         reply = read_run(admin, verb, request);
     }
-    if (reply == NULL && verb->topology != NULL) {
-        reply = topology_run(admin, verb, client, request);
+    if (reply == NULL && verb->answer != NULL) {
+        reply = verb->answer(admin, client, request);
         if (reply == NULL) {
             return CONTROL_LATER;
         }
@@ -302,28 +236,23 @@ static json_t *read_info(struct henge_admin *admin, const struct henge_view *vie
     return document;
 }
 
-/* In gossip mode there is no "topology", unless the node has topology.store. */
 static void info_amend(struct henge_admin *admin, const json_t *request, json_t *reply) {
     if (json_flag(request, "brief")) { /* a liveness probe must not wait for the application */
         return;
     }
-    const bool has_epoch = is_managed(admin);
-    if (has_epoch || admin->options->config.topology_store[0] != '\0') {
-        json_put(reply, "topology", own_topology_summary(&admin->topology, has_epoch));
-    } else {
-        own_topology_recheck(&admin->topology); /* an application may supply its own store */
-    }
+    admin_hooks.amend_info(admin, request, reply);
     if (admin->application != NULL) {
         json_put_text(reply, "application", program_invocation_short_name);
-        application_put_condition(admin->application, own_topology_problem(&admin->topology),
-                                  admin->topology.awaits_owners, reply);
+        const struct topology_standing standing = admin_hooks.standing(admin);
+        application_put_condition(admin->application, standing.problem, standing.awaits_owners,
+                                  reply);
     }
 }
 
 static uint32_t replicas_of(const struct henge_admin *admin, const struct henge_view *view,
                             uint32_t otherwise) {
     const uint32_t replicas =
-        henge_view_epoch(view) != 0 ? admin->topology.replicas : stores_replicas(view);
+        henge_view_epoch(view) != 0 ? admin->roster.replicas : stores_replicas(view);
     return replicas != 0 ? replicas : otherwise;
 }
 
@@ -337,6 +266,22 @@ static bool uses_own_hash(const struct henge_view *view, const struct henge_rout
         }
     }
     return false;
+}
+
+/* Adds "epoch", "fencing_token" and "primary", which is null if no owner can be the primary, to the
+ * reply to "lookup". Adds nothing in gossip mode. */
+static void primary_put(json_t *lookup, const struct henge_view *view, uint64_t hash) {
+    uint64_t since_epoch = 0;
+    if (henge_view_epoch(view) == 0) {
+        return;
+    }
+    const uint32_t slot = henge_view_primary(view, hash, &since_epoch);
+    const char *name = slot != HENGE_NO_SLOT
+                           ? henge_ring_name(henge_view_ring(view, HENGE_RING_CURRENT), slot)
+                           : NULL;
+    json_put_u64(lookup, "epoch", henge_view_epoch(view));
+    json_put_u64(lookup, "fencing_token", since_epoch);
+    json_put(lookup, "primary", name != NULL ? json_string(name) : json_null());
 }
 
 static json_t *read_lookup(struct henge_admin *admin, const struct henge_view *view,
@@ -366,7 +311,7 @@ static json_t *read_lookup(struct henge_admin *admin, const struct henge_view *v
                              "find their owners; ask the application (in kv: PRIMARY key)");
     }
     json_t *document = json_lookup(view, key, hash, &route);
-    json_put_primary(document, view, hash);
+    primary_put(document, view, hash);
     if (json_flag(request, "explain")) {
         json_put(document, "explain", json_explain(view, &route));
         ring_report_key(document, view, &admin->options->config, hash, (size_t)count);
@@ -391,14 +336,14 @@ static json_t *read_ring(struct henge_admin *admin, const struct henge_view *vie
     json_t *document = json_ring(view, json_flag(request, "ranges"), &status);
     if (status == HENGE_OK &&
         ring_report_load(document, view, replicas_of(admin, view, RING_LOAD_REPLICAS),
-                         admin->topology.weights) != HENGE_OK) {
+                         admin->roster.weights) != HENGE_OK) {
         json_decref(document);
         return failed("ring", HENGE_NO_MEMORY);
     }
     if (status == HENGE_OK && member != NULL) {
         json_put(document, "placement", ring_report_member(view, &admin->options->config, member));
     }
-    if (status == HENGE_OK && henge_view_epoch(view) != 0 && admin->topology.topology != NULL) {
+    if (status == HENGE_OK && henge_view_epoch(view) != 0) {
         json_put_u64(document, "epoch", henge_view_epoch(view));
     }
     if (status == HENGE_OK && json_flag(request, "saved")) {
@@ -413,25 +358,8 @@ static json_t *read_ring(struct henge_admin *admin, const struct henge_view *vie
     return status == HENGE_OK ? document : failed("ring", status);
 }
 
-static json_t *roster_put(struct own_topology *own, uint64_t client, const json_t *both) {
-    json_t *reply = json_object_get(both, "reply");
-    const char *member = json_text(both, "placement_of", NULL);
-    (void)client;
-    json_put_roster(reply, own->topology);
-    if (member != NULL) {
-        json_put(json_object_get(reply, "placement"), "roster",
-                 json_topology_member(own->topology, member));
-    }
-    return NULL;
-}
-
 static void ring_amend(struct henge_admin *admin, const json_t *request, json_t *reply) {
-    if (json_object_get(reply, "epoch") != NULL) {
-        json_t *both = json_pack("{sO sO*}", "reply", reply, "placement_of",
-                                 json_object_get(request, "placement_of"));
-        json_decref(own_topology_run(&admin->topology, roster_put, CONTROL_NO_CLIENT, both));
-        json_decref(both);
-    }
+    admin_hooks.amend_ring(admin, request, reply);
 }
 
 /* True for members that own a part of the present or the next ring, or would with a weight. */
@@ -534,35 +462,15 @@ static void metrics_amend(struct henge_admin *admin, const json_t *request, json
     }
     fputs(json_text(reply, "text", ""), out);
     handlers_print_metrics(&admin->handlers, henge_node_name(admin->node), out);
-    load_metrics_print(admin->node, out);
+    admin_hooks.print_metrics(admin, out);
     transfers_metric_print(admin->node, out);
-    certificate_metric_print(&admin->certificates, &admin->options->config, out);
     if (admin->application != NULL) {
-        own_topology_recheck(&admin->topology);
-        application_print_metrics(admin->application, own_topology_problem(&admin->topology), out);
+        application_print_metrics(admin->application, admin_hooks.standing(admin).problem, out);
     }
     if (fclose(out) == 0 && all != NULL) {
         json_put_text(reply, "text", all);
     }
     free(all);
-}
-
-static json_t *read_nothing(struct henge_admin *admin, const struct henge_view *view,
-                            const json_t *request) {
-    (void)admin;
-    (void)view;
-    (void)request;
-    return json_object();
-}
-
-static void load_amend(struct henge_admin *admin, const json_t *request, json_t *reply) {
-    load_survey_answer(&admin->load, &admin->topology, request, admin->options->http_keys, reply);
-}
-
-static json_t *read_load_report(struct henge_admin *admin, const struct henge_view *view,
-                                const json_t *request) {
-    (void)view;
-    return load_recorder_report(admin->load.recorder, admin->node, request, clock_ms());
 }
 
 /* Returns NULL if the worker may go on with the eviction. */
@@ -585,16 +493,18 @@ static json_t *evict_check(struct henge_admin *admin, const struct henge_view *v
                          henge_node_name(admin->node));
 }
 
-/* ---- the managed topology ---- */
+/* ---- whether members may stop ---- */
 
-static json_t *topology_show(struct own_topology *own, uint64_t client, const json_t *request) {
-    (void)client;
-    (void)request;
-    return json_topology(own->topology);
+static enum henge_status gossip_check(void *context, const struct henge_stop_query *query,
+                                      uint64_t *ticket, struct henge_stop_report *report_out,
+                                      char reason_out[HENGE_REASON_BYTES]) {
+    struct henge_admin *admin = context;
+    return gossip_stop_check(&admin->gossip_stop, admin->node, query, ticket, report_out,
+                             reason_out);
 }
 
-static json_t *topology_history(struct own_topology *own, uint64_t client, const json_t *request) {
-    (void)client;
-    (void)request;
-    return json_topology_history(own->topology);
+static json_t *ok_to_stop(struct henge_admin *admin, uint64_t client, const json_t *request) {
+    const struct stop_checker checker = {gossip_check, admin, .is_managed = false};
+    return admin_is_managed(admin) ? admin_hooks.ok_to_stop(admin, client, request)
+                                   : stop_request(&checker, request);
 }

@@ -11,10 +11,9 @@
 #include "admin/events/handlers.h"
 #include "admin/events/known_members.h"
 #include "admin/requests/application.h"
-#include "replication/admin/topology/certificate_metric.h"
-#include "replication/admin/load/load_survey.h"
+#include "admin/requests/gossip_stop.h"
+#include "admin/requests/hooks.h"
 #include "admin/requests/reload.h"
-#include "replication/admin/topology/own_topology.h"
 #include "admin/requests/remote.h"
 #include "admin/support/web_page.h"
 
@@ -30,8 +29,9 @@ struct henge_admin {
     struct henge_messenger *messenger; /* NULL: it could not be created */
     uint64_t messages_due_ms;
     struct remote remote;
-    struct own_topology topology;
-    struct load_survey load;
+    struct gossip_stop gossip_stop;
+    struct admin_replication *replication; /* belongs to admin_hooks */
+    struct roster_facts roster;            /* for the request that is being answered */
     struct event_history history;
     struct event_log event_log;
     struct former_members former;
@@ -40,12 +40,20 @@ struct henge_admin {
     struct worker *worker;
     struct web_page web;
     struct handlers handlers;
-    struct certificate_metric certificates;
     uint64_t checks_due_ms; /* the next periodic checks */
     bool is_control_lost;   /* the socket was deleted and cannot be created again; this is logged */
     bool has_name_conflict; /* another live process has this node's name */
     bool has_node_stopped;
 };
+
+/* Whether the cluster has a managed topology. Call it outside any section. */
+static inline bool admin_is_managed(const struct henge_admin *admin) {
+    const struct henge_view *view;
+    henge_reader_begin(admin->reader, &view);
+    const bool has_epoch = henge_view_epoch(view) != 0;
+    henge_reader_end(admin->reader);
+    return has_epoch;
+}
 
 /* requests.c: the handler of the control server; `context` is the struct henge_admin. */
 enum control_next request_handle(void *context, uint64_t client, const json_t *request,
@@ -66,11 +74,6 @@ json_t *broadcast_request(struct henge_admin *admin, const struct henge_view *vi
 /* config_request.c: the settings in force. A function of the table in requests.c. */
 json_t *config_request(struct henge_admin *admin, const struct henge_view *view,
                        const json_t *request);
-
-/* export_request.c: the topology record, and a warning. Functions of the table in requests.c. */
-json_t *export_request(struct henge_admin *admin, const struct henge_view *view,
-                       const json_t *request);
-void export_amend(struct henge_admin *admin, const json_t *request, json_t *reply);
 
 /* key_requests.c: functions of the table in requests.c. */
 json_t *keys_request(struct henge_admin *admin, const struct henge_view *view,

@@ -84,7 +84,7 @@ static json_t *report_json(const struct henge_stop_report *report, const char *r
     return reply;
 }
 
-static json_t *check(struct own_topology *own, const json_t *request, bool is_managed,
+static json_t *check(const struct stop_checker *checker, const json_t *request,
                      struct henge_stop_query query) {
     struct findings findings = {json_array(), json_array(), json_array(),
                                 (size_t)json_number(request, "ranges_max", RANGES_DEFAULT)};
@@ -96,14 +96,11 @@ static json_t *check(struct own_topology *own, const json_t *request, bool is_ma
     query.on_range = range_add;
     query.context = &findings;
     const enum henge_status status =
-        is_managed
-            ? henge_topology_check_stop(own->topology, &query, &ticket, &report, reason,
-                                        sizeof(reason))
-            : gossip_stop_check(&own->gossip_stop, own->node, &query, &ticket, &report, reason);
+        checker->check(checker->context, &query, &ticket, &report, reason);
     json_t *reply;
     if (status == HENGE_OK) {
         reply = report_json(&report, reason, &findings);
-        if (!is_managed) {
+        if (!checker->is_managed) {
             json_put_bool(reply, "reaches_majority", report.reaches_majority);
         }
     } else if (status == HENGE_BUSY) {
@@ -118,7 +115,7 @@ static json_t *check(struct own_topology *own, const json_t *request, bool is_ma
     return reply;
 }
 
-static json_t *answer(struct own_topology *own, const json_t *request, bool is_managed) {
+json_t *stop_request(const struct stop_checker *checker, const json_t *request) {
     const json_t *members = json_object_get(request, "members");
     const json_t *zones = json_object_get(request, "zones");
     const size_t members_count = json_array_size(members);
@@ -140,17 +137,8 @@ static json_t *answer(struct own_topology *own, const json_t *request, bool is_m
                                          .zones_count = json_array_size(zones),
                                          .batch_max =
                                              (uint32_t)json_number(request, "batch_max", 0)};
-        reply = check(own, request, is_managed, query);
+        reply = check(checker, request, query);
     }
     free((void *)names);
     return reply;
-}
-
-json_t *stop_request(struct own_topology *own, uint64_t client, const json_t *request) {
-    (void)client;
-    return answer(own, request, true);
-}
-
-json_t *gossip_stop_request(struct own_topology *own, const json_t *request) {
-    return answer(own, request, false);
 }

@@ -14,11 +14,19 @@
 #ifndef ADMIN_REQUESTS_STOP_REQUEST_H
 #define ADMIN_REQUESTS_STOP_REQUEST_H
 
-#include "replication/admin/topology/own_topology.h"
+#include <henge/maintenance.h>
+#include <jansson.h>
 
-topology_function stop_request;
-/* The same in gossip mode, where "epoch" is 0, and the reply also has "reaches_majority". The
- * server's thread, outside any section. */
-json_t *gossip_stop_request(struct own_topology *own, const json_t *request);
+/* What answers the question. `check` is like henge_topology_check_stop. */
+struct stop_checker {
+    enum henge_status (*check)(void *context, const struct henge_stop_query *query,
+                               uint64_t *ticket, struct henge_stop_report *report_out,
+                               char reason_out[HENGE_REASON_BYTES]);
+    void *context;
+    bool is_managed; /* in gossip mode, "epoch" is 0, and the reply also has "reaches_majority" */
+};
+
+/* Call it outside any section, on a thread that may use the checker. */
+json_t *stop_request(const struct stop_checker *checker, const json_t *request);
 
 #endif

@@ -50,8 +50,8 @@ void worker_maintain(struct worker *worker) {
 static void daemon_end(struct henge_admin *daemon) {
     background_join_end(&context.join);
     remote_close(&daemon->remote);
-    load_survey_close(&daemon->load);
-    own_topology_close(&daemon->topology);
+    admin_hooks.close(daemon);
+    gossip_stop_close(&daemon->gossip_stop);
     henge_messenger_destroy(daemon->messenger);
     henge_reader_destroy(daemon->reader);
     control_server_close(daemon->server);
@@ -83,10 +83,9 @@ static void daemon_begin(struct henge_admin *daemon) {
     daemon->server = control_server_open("socket", &handler, &reason);
     ASSERT(daemon->server != NULL);
     messages_open(daemon);
-    daemon->load = (struct load_survey){.node = daemon->node, .reader = daemon->reader};
     context = (struct worker_context){.node = daemon->node, .parts.reload = &daemon->reload};
     daemon->reload.source = settings_read;
-    own_topology_init(&daemon->topology, daemon->node, NULL, false);
+    ASSERT(admin_hooks.open(daemon, NULL));
     background_join_init(&context.join, daemon->node, reload_init(&daemon->reload, &options));
 }
 

@@ -1,10 +1,8 @@
 /* startup.c - see startup.h. */
 #include "tools/daemon/startup.h"
 #include "admin/support/log.h"
+#include "tools/daemon/hooks.h"
 
-#include <henge/node.h>
-#include <henge/topology.h>
-#include <henge/topology_store.h>
 #include <string.h>
 
 int startup_failed(const char *what, enum henge_status status, const char *reason) {
@@ -34,31 +32,14 @@ static int runtime_open(const struct henge_config *config, struct henge_runtime 
     return DAEMON_GO_ON;
 }
 
-/* Checks the topology.* settings by opening the store, without connecting to it. */
-static enum henge_status topology_validate(const struct henge_config *config, char *reason_out,
-                                           size_t reason_bytes) {
-    struct henge_topology_store store;
-    struct henge_topology_options options = {.size_bytes = sizeof(options)};
-    if (config->topology_store[0] == '\0' && config->topology_init_members != 0) {
-        admin_log(HENGE_LOG_WARN, "topology.init_members is ignored without topology.store");
-    }
-    const enum henge_status status =
-        henge_topology_configure(config, &options, &store, reason_out, reason_bytes);
-    if (status == HENGE_OK && store.close != NULL) {
-        store.close(store.context);
-    }
-    return status;
-}
-
 /* The store is checked first, so that a bad URL leaves data_dir untouched. Unusable TLS files fail
  * only the validation: a member works without its store, and the files can be repaired in place. */
 static int prepare(const struct henge_config *config, bool validates,
                    struct henge_runtime **runtime_out) {
     char reason[HENGE_REASON_BYTES] = "";
-    enum henge_status status = topology_validate(config, reason, sizeof(reason));
-    if (status == HENGE_OK && validates) {
-        status = henge_store_validate(config, reason, sizeof(reason));
-    }
+    const enum henge_status status = daemon_hooks.check_store != NULL
+                                         ? daemon_hooks.check_store(config, validates, reason)
+                                         : HENGE_OK;
     return status == HENGE_OK ? runtime_open(config, runtime_out)
                               : startup_failed("cannot open topology.store", status, reason);
 }

@@ -1,6 +1,6 @@
 /* henge.c - the table of all commands, and what stands before the command on the command line. */
 #include "tools/henge/cli/command.h"
-#include "tools/henge/cli/verbs.h"
+#include "tools/henge/cli/hooks.h"
 
 #include <stdint.h>
 #include <stdlib.h>
@@ -8,12 +8,20 @@
 
 static verb_function verb_completion;
 
+static int load_run(int argc, char **argv) {
+    return command_hooks.load(argc, argv);
+}
+
+static int topology_run(int argc, char **argv) {
+    return verb_table_run_group(&command_hooks.topology, argc, argv);
+}
+
 /* A summary may have 52 characters. Beyond that, argp wraps the line in --help. */
 static const struct verb verbs[] = {
     {"status", "", "summarize the cluster and its active problems", verb_status},
     {"members", "[--watch]", "list current and former members", verb_members},
     {"top", "", "full-screen member list, sorted and filtered", verb_top},
-    {"load", "[--all]", "show capacity, throughput, latency and hot keys", verb_load},
+    {"load", "[--all]", "show capacity, throughput, latency and hot keys", load_run},
     {"check", "", "one-line health check for monitoring systems", verb_check},
     {"wait", "CONDITION", "block until a condition holds", verb_wait},
     {"explain", "MEMBER", "explain a member's state, or a key's placement", verb_explain},
@@ -34,7 +42,7 @@ static const struct verb verbs[] = {
     {"set-serving", "yes|no", "make routes use or skip this node", verb_change},
     {"report-check", "pass|fail", "report the result of a health check", verb_report_check},
     {"broadcast", "TEXT", "send a short message to all members", verb_change},
-    {"topology", "COMMAND", "inspect or change a managed topology", verb_topology},
+    {"topology", "COMMAND", "inspect or change a managed topology", topology_run},
 
     {"config", "", "show the effective settings and their sources", verb_config},
     {"reload", "", "reload the daemon's settings", verb_reload},
@@ -57,7 +65,7 @@ static const struct verb_table table = {
     .verbs = verbs,
     .count = sizeof(verbs) / sizeof(verbs[0]),
     .sections = sections,
-    .groups = {&cluster_verbs, &bench_verbs, &keys_verbs, &topology_verbs}};
+    .groups = {&cluster_verbs, &bench_verbs, &keys_verbs, &command_hooks.topology}};
 
 /* argp's type. NOLINTNEXTLINE(readability-non-const-parameter) */
 static error_t completion_parse(int key, char *argument, struct argp_state *state) {

@@ -2,7 +2,7 @@
  * internal functions, while `henge` itself only talks to daemons. */
 #include "admin/common/sibling.h"
 #include "tools/henge/cli/command.h"
-#include "tools/henge/cli/verbs.h"
+#include "tools/henge/cli/hooks.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -87,6 +87,11 @@ static int bench_run(int argc, char **argv) {
     return program_run(program, built, title, argv);
 }
 
+/* These benchmarks are part of the replication layer. */
+static int layer_bench_run(int argc, char **argv) {
+    return command_hooks.refuse != NULL ? command_hooks.refuse(argv[0]) : bench_run(argc, argv);
+}
+
 static const struct verb benches[] = {
     {"lookup", "", "time to look up the owner of a key", bench_run},
     {"route", "", "time from a key to the address of a live owner", bench_run},
@@ -105,9 +110,10 @@ static const struct verb benches[] = {
     {"forwarding", "", "cost of a request, compared with plain sockets", bench_run},
     {"daemon", "", "resource usage of one henged in a large cluster", bench_run},
     {"cluster", "", "resource usage and detection times of N nodes", bench_run},
-    {"topology", "", "time and traffic to spread a topology epoch", bench_run},
-    {"failover", "", "time from a member's failure to the next write", bench_run},
-    {"store", "", "a replicated store of any size under faults, in simulated time", bench_run},
+    {"topology", "", "time and traffic to spread a topology epoch", layer_bench_run},
+    {"failover", "", "time from a member's failure to the next write", layer_bench_run},
+    {"store", "", "a replicated store of any size under faults, in simulated time",
+     layer_bench_run},
 };
 const struct verb_table bench_verbs = {
     .group = "bench ",

@@ -1,6 +1,7 @@
 /* own_node.c - see own_node.h. */
 #include "tools/henged/own_node.h"
 #include "admin/support/log.h"
+#include "tools/daemon/hooks.h"
 #include "tools/daemon/startup.h"
 
 #ifdef __GLIBC__
@@ -27,23 +28,6 @@ void own_node_heap_trim(void) {
 #endif
 }
 
-/* With topology.store, henged is a member that stores no data. */
-static enum henge_status topology_open(const struct own_node *own,
-                                       struct henge_topology **topology_out,
-                                       char reason_out[HENGE_REASON_BYTES]) {
-    const struct henge_config *config = &own->admin.options->config;
-    struct henge_topology_store store = {0};
-    struct henge_topology_options options = {.size_bytes = sizeof(options), .has_no_data = true};
-    if (config->topology_store[0] == '\0') {
-        return HENGE_OK;
-    }
-    const enum henge_status status =
-        henge_topology_configure(config, &options, &store, reason_out, HENGE_REASON_BYTES);
-    return status != HENGE_OK ? status
-                              : henge_topology_create(own->node, &options, topology_out, reason_out,
-                                                      HENGE_REASON_BYTES);
-}
-
 int own_node_open(struct own_node *own) {
     char reason[HENGE_REASON_BYTES] = "";
     const int code = startup_prepare(&own->admin.options->config, &own->runtime);
@@ -57,7 +41,10 @@ int own_node_open(struct own_node *own) {
         return startup_failed("cannot create the node", status, reason);
     }
     struct henge_topology *topology = NULL;
-    status = topology_open(own, &topology, reason);
+    if (daemon_hooks.open_topology != NULL) {
+        status =
+            daemon_hooks.open_topology(own->node, &own->admin.options->config, &topology, reason);
+    }
     if (status != HENGE_OK) {
         return startup_failed("cannot create the topology", status, reason);
     }

@@ -1,10 +1,11 @@
 # The simulator. Its engine is a library: henge-sim and the tests use it.
 add_library(sim STATIC engine/actions.c engine/engine.c engine/event_queue.c engine/host.c engine/inbox.c engine/network.c engine/packet.c
     engine/sampling.c engine/sim_memory.c engine/stream.c engine/trace.c engine/node_scheduler.c
-    engine/host_clock.c ../../replication/tools/sim/managed.c engine/model_store.c engine/hints.c engine/links.c
+    engine/host_clock.c engine/model_store.c engine/hints.c engine/links.c
     engine/uplinks.c)
+henge_without_replication(sim engine/hooks_absent.c)
 target_include_directories(sim PUBLIC ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
-target_link_libraries(sim PUBLIC node coordinator)
+target_link_libraries(sim PUBLIC node)
 target_compile_options(sim PRIVATE ${HENGE_LTO_OPTIONS})
 
 # The invariant checkers.

@@ -1,6 +1,7 @@
 /* tools/sim/command_scenario.c - the scenario that a command line means, and the command line that
  * repeats one of its seeds. */
 #include "base/clock.h"
+#include "tools/sim/engine/hooks.h"
 #include "base/plain_text.h"
 #include "tools/sim/catalog.h"
 #include "tools/sim/command.h"
@@ -102,6 +103,11 @@ static bool check_limits(struct scenario *scenario, const struct command *comman
     if (command->timeline != NULL && settings->hosts > TIMELINE_HOSTS_MAX) {
         return scenario_fail(scenario, "a timeline shows up to %d nodes, not %" PRIu32,
                              TIMELINE_HOSTS_MAX, settings->hosts);
+    }
+    if (settings->topology_stores > 0 && sim_hooks.boot == NULL) {
+        return scenario_fail(scenario,
+                             "stores: henge was built without the managed topology and "
+                             "replication; remove this setting, or use a build that has them");
     }
     return sim_settings_are_valid(settings) ||
            scenario_fail(scenario, "the node settings are out of range");

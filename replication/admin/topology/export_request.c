@@ -1,17 +1,15 @@
-/* export_request.c - answers "topology export": {"epoch","record","is_held"}. The record is in
- * hexadecimal. */
-#include "admin/requests/state.h"
+/* export_request.c - see export_request.h. */
+#include "replication/admin/topology/export_request.h"
 #include "admin/common/json_tools.h"
+#include "admin/control/protocol.h"
 
+#include <henge/henge.h>
 #include <stdlib.h>
 
-json_t *export_request(struct henge_admin *admin, const struct henge_view *view,
-                       const json_t *request) {
+json_t *export_request(const struct henge_view *view) {
     static const char digits[] = "0123456789abcdef";
     const void *record;
     size_t size;
-    (void)admin;
-    (void)request;
     if (henge_topology_export(view, &record, &size) != HENGE_OK) {
         return control_error(henge_status_text(HENGE_NOT_FOUND),
                              "the cluster has no managed topology, so there is nothing to export");
@@ -33,10 +31,9 @@ json_t *export_request(struct henge_admin *admin, const struct henge_view *view,
     return reply;
 }
 
-void export_amend(struct henge_admin *admin, const json_t *request, json_t *reply) {
-    (void)request;
-    own_topology_observe(&admin->topology);
-    json_t *summary = own_topology_summary(&admin->topology, true);
+void export_amend(struct own_topology *own, json_t *reply) {
+    own_topology_observe(own);
+    json_t *summary = own_topology_summary(own, true);
     json_put_bool(reply, "is_held", json_flag(summary, "is_held"));
     if (!json_flag(summary, "is_settled")) {
         json_put_text(reply, "warning",

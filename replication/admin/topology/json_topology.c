@@ -149,20 +149,6 @@ json_t *json_topology_store_members(struct henge_topology *topology) {
     return names;
 }
 
-void json_put_primary(json_t *lookup, const struct henge_view *view, uint64_t hash) {
-    uint64_t since_epoch = 0;
-    if (henge_view_epoch(view) == 0) {
-        return;
-    }
-    const uint32_t slot = henge_view_primary(view, hash, &since_epoch);
-    const char *name = slot != HENGE_NO_SLOT
-                           ? henge_ring_name(henge_view_ring(view, HENGE_RING_CURRENT), slot)
-                           : NULL;
-    json_put_u64(lookup, "epoch", henge_view_epoch(view));
-    json_put_u64(lookup, "fencing_token", since_epoch);
-    json_put(lookup, "primary", name != NULL ? json_string(name) : json_null());
-}
-
 void json_put_roster(json_t *ring, struct henge_topology *topology) {
     struct henge_roster_member member = {.size_bytes = sizeof(member)};
     json_t *by_name = json_object();

@@ -28,10 +28,6 @@ json_t *json_topology_member(struct henge_topology *topology, const char *name);
 enum { STORE_MEMBERS_MAX = 8 };
 json_t *json_topology_store_members(struct henge_topology *topology);
 
-/* Adds "epoch", "fencing_token" and "primary", which is null if no owner can be the primary, to the
- * reply to "lookup". Adds nothing in gossip mode. */
-void json_put_primary(json_t *lookup, const struct henge_view *view, uint64_t hash);
-
 /* Gives the "members" of the reply to "ring" the zone and weight that the roster has for them,
  * which may differ from what they advertise. */
 void json_put_roster(json_t *ring, struct henge_topology *topology);

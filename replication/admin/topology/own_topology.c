@@ -38,7 +38,6 @@ void own_topology_close(struct own_topology *own) {
     if (own->topology != NULL && !own->is_borrowed) {
         henge_topology_destroy(own->topology);
     }
-    gossip_stop_close(&own->gossip_stop);
     json_decref(own->reply);
     json_decref(own->summary);
     json_decref(own->weights);

@@ -8,8 +8,6 @@
 #ifndef REPLICATION_ADMIN_TOPOLOGY_OWN_TOPOLOGY_H
 #define REPLICATION_ADMIN_TOPOLOGY_OWN_TOPOLOGY_H
 
-#include "admin/requests/gossip_stop.h"
-
 #include <henge/topology.h>
 #include <jansson.h>
 
@@ -24,10 +22,9 @@ struct own_topology {
     uint64_t rest_ms;            /* borrowed: no call before this time */
     struct henge_reader *reader; /* the server's */
     bool has_observer_failed;
-    uint32_t replicas;              /* 0: not known yet */
-    json_t *weights;                /* see own_topology_learn_weights */
-    json_t *summary;                /* borrowed: the last one */
-    struct gossip_stop gossip_stop; /* stands in for the topology's check while there is no epoch */
+    uint32_t replicas; /* 0: not known yet */
+    json_t *weights;   /* see own_topology_learn_weights */
+    json_t *summary;   /* borrowed: the last one */
     /* The change in flight: who asked for it, and the part of the reply that is known already. */
     uint64_t client;
     json_t *reply;

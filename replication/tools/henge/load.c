@@ -3,11 +3,10 @@
 #include "admin/common/clock.h"
 #include "admin/common/json_tools.h"
 #include "admin/common/quantities.h"
+#include "replication/tools/henge/commands.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/labeled.h"
-#include "tools/henge/cli/show.h"
 #include "tools/henge/cli/table.h"
-#include "tools/henge/cli/verbs.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

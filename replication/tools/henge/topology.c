@@ -1,11 +1,12 @@
-/* topology.c - `henge topology`: inspects and changes a managed topology. topology_show.c has the
- * output. */
+/* topology.c - `henge topology`: inspects and changes a managed topology. It defines the layer's
+ * command_hooks. tools/henge/topology/topology_show.c has the output. */
 #include "admin/common/clock.h"
 #include "admin/common/json_tools.h"
 #include "admin/control/protocol.h"
+#include "replication/tools/henge/commands.h"
 #include "tools/henge/cli/command.h"
+#include "tools/henge/cli/hooks.h"
 #include "tools/henge/cli/show.h"
-#include "tools/henge/cli/verbs.h"
 
 #include <errno.h>
 #include <henge/topology.h>
@@ -277,7 +278,7 @@ static int topology_change(int argc, char **argv) {
         "lost", 'l', "NAME", 0, "A member that is gone for good; may be repeated", 0};
     static const struct argp_option empty = {
         "empty", 'E', NULL, 0, "Every member that has an empty disk", 0};
-    const char *kind = argv[0] + strlen(topology_verbs.group);
+    const char *kind = argv[0] + strlen(command_hooks.topology.group);
     const bool is_lost = strcmp(kind, "lost") == 0;
     const struct argp_option options[] = {
         is_lost ? empty : lost,
@@ -325,8 +326,7 @@ static int topology_change(int argc, char **argv) {
 static const struct verb verbs[] = {
     {"show", "[--watch]", "show the epoch, the members and any change in progress", topology_show},
     {"history", "", "list the recent epochs", topology_history},
-    {"ok-to-stop", "NAME...", "check whether members or zones can stop together",
-     verb_topology_ok_to_stop},
+    VERB_OK_TO_STOP,
     {"init", "", "convert the cluster to a managed topology", topology_change},
     {"partition", "", "convert the placement from a ring to partitions", topology_change},
     {"rebalance", "", "even out the partitions over the zones and members", topology_change},
@@ -344,17 +344,17 @@ static const struct verb verbs[] = {
     {"export", "FILE", "save the record, before backing up all members", verb_topology_export},
     {"import", "FILE DIR...", "prepare restored data directories", verb_topology_import},
 };
-const struct verb_table topology_verbs = {
-    .group = "topology ",
-    .introduction = "Usage: henge topology COMMAND [OPTIONS]\n\n"
-                    "Inspects and changes a managed topology: one agreed ring, and one primary\n"
-                    "per key.\n\n",
-    .notes = "\nshow, history, ok-to-stop and --dry-run work on any daemon. Changes need a\n"
-             "daemon whose topology.store is a URL. They return once the change is recorded,\n"
-             "and its data then moves in the background.\n",
-    .verbs = verbs,
-    .count = sizeof(verbs) / sizeof(verbs[0])};
 
-int verb_topology(int argc, char **argv) {
-    return verb_table_run_group(&topology_verbs, argc, argv);
-}
+const struct command_hooks command_hooks = {
+    .load = verb_load,
+    .topology = {
+        .group = "topology ",
+        .introduction =
+            "Usage: henge topology COMMAND [OPTIONS]\n\n"
+            "Inspects and changes a managed topology: one agreed ring, and one primary\n"
+            "per key.\n\n",
+        .notes = "\nshow, history, ok-to-stop and --dry-run work on any daemon. Changes need a\n"
+                 "daemon whose topology.store is a URL. They return once the change is recorded,\n"
+                 "and its data then moves in the background.\n",
+        .verbs = verbs,
+        .count = sizeof(verbs) / sizeof(verbs[0])}};

@@ -1,9 +1,9 @@
 /* topology_backup.c - `henge topology export` and `import`: see docs/replication/backup.md. */
 #include "admin/common/atomic_file.h"
 #include "admin/common/json_tools.h"
+#include "replication/tools/henge/commands.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/keys/keygen.h"
-#include "tools/henge/cli/verbs.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -147,17 +147,13 @@ static struct coordinator_cluster cluster_of(struct host *host) {
     return cluster;
 }
 
-void managed_peers_changed(struct host *host) {
+static void managed_peers_changed(struct host *host) {
     struct managed *managed = host->managed;
-    if (managed != NULL && managed->coordinator != NULL) {
+    if (managed->coordinator != NULL) {
         managed->has_peer_changes = true;
         managed->coordinator_ns =
             time_earlier(managed->coordinator_ns, host->sim->now_ns + PEERS_BATCH_NS);
     }
-}
-
-void managed_firm_suspicion(void *context) {
-    managed_peers_changed(context);
 }
 
 /* --- The coordinator's output --- */
@@ -287,12 +283,9 @@ static bool follow_record(struct host *host) {
     return true;
 }
 
-bool managed_step(struct host *host) {
+static bool managed_step(struct host *host) {
     struct managed *managed = host->managed;
     struct sim *sim = host->sim;
-    if (managed == NULL) {
-        return false;
-    }
     const bool has_new_epoch = follow_record(host);
     if (managed->coordinator == NULL) {
         if (has_new_epoch) {
@@ -317,15 +310,12 @@ bool managed_step(struct host *host) {
            (host->roles[HOST_DETECTOR].is_dirty && !scheduler_is_stalled(host, HOST_DETECTOR));
 }
 
-uint64_t sim_topology_run(const struct sim *sim, uint32_t host) {
-    return sim->hosts[host].managed->report.run;
+static uint64_t managed_run(const struct host *host) {
+    return host->managed->report.run;
 }
 
-void managed_boot(struct host *host) {
+static void managed_boot(struct host *host) {
     struct sim *sim = host->sim;
-    if (sim->settings.topology_stores == 0) {
-        return;
-    }
     const uint64_t run = hash64_pair(hash64_pair(sim->settings.seed, SEED_RUN),
                                      hash64_pair(host->number, host->boots)) |
                          1;
@@ -359,18 +349,13 @@ void managed_boot(struct host *host) {
     }
 }
 
-void managed_start(struct host *host) {
-    if (host->managed != NULL) {
-        (void)follow_record(host);
-        report_publish(host);
-    }
+static void managed_start(struct host *host) {
+    (void)follow_record(host);
+    report_publish(host);
 }
 
-void managed_end(struct host *host) {
+static void managed_end(struct host *host) {
     struct managed *managed = host->managed;
-    if (managed == NULL) {
-        return;
-    }
     if (host->gossip->topology != NULL) {
         topology_blob_release(host->topology_kept);
         host->topology_kept = topology_blob_retain(host->gossip->topology->blob);
@@ -382,3 +367,10 @@ void managed_end(struct host *host) {
     free(managed);
     host->managed = NULL;
 }
+
+const struct sim_hooks sim_hooks = {.boot = managed_boot,
+                                    .start = managed_start,
+                                    .step = managed_step,
+                                    .peers_changed = managed_peers_changed,
+                                    .run = managed_run,
+                                    .end = managed_end};

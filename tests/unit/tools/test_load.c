@@ -2,7 +2,7 @@
 #include "admin/common/json_tools.h"
 #include "replication/admin/load/summary.h"
 #include "replication/admin/load/timeline.h"
-#include "tools/henge/cli/show.h"
+#include "replication/tools/henge/commands.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

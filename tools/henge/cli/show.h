@@ -19,7 +19,6 @@ void show_status(const json_t *document, FILE *out);      /* health.h has the do
 void show_check(const json_t *document, FILE *out);       /* the same as one line */
 void show_explain(const json_t *document, FILE *out);     /* a member: see explain_member.c */
 void show_explain_key(const json_t *document, FILE *out); /* the reply to `lookup` */
-void show_load(const json_t *document, FILE *out);
 void show_lookup(const json_t *document, FILE *out);
 void show_ring(const json_t *document, FILE *out);
 void show_ring_plan(const json_t *document, FILE *out);

@@ -39,15 +39,19 @@ static const char *synonym(const char *name) {
     return NULL;
 }
 
+static int verb_run(verb_function *run, const char *group, int argc, char **argv) {
+    static char full_name[64];
+    snprintf(full_name, sizeof(full_name), "%s%s", group, argv[0]);
+    argv[0] = full_name;
+    return run(argc, argv);
+}
+
 int verb_table_run(const struct verb_table *table, int argc, char **argv) {
     const char *group = table->group;
     const char *name = argc > 0 ? argv[0] : "";
     for (size_t i = 0; i < table->count; i++) {
         if (strcmp(table->verbs[i].name, name) == 0) {
-            static char full_name[64];
-            snprintf(full_name, sizeof(full_name), "%s%s", group, name);
-            argv[0] = full_name;
-            return table->verbs[i].run(argc, argv);
+            return verb_run(table->verbs[i].run, group, argc, argv);
         }
     }
     const char *meant = group[0] == '\0' ? synonym(name) : NULL;
@@ -56,6 +60,8 @@ int verb_table_run(const struct verb_table *table, int argc, char **argv) {
         (void)command_fail("missing command; see 'henge %s--help'", group);
     } else if (meant != NULL) {
         (void)command_fail("unknown command '%s%s'; did you mean '%s'?", group, name, meant);
+    } else if (table->fallback != NULL) {
+        return verb_run(table->fallback, group, argc, argv);
     } else {
         (void)command_fail("unknown command '%s%s'; see 'henge %s--help'", group, name, group);
     }

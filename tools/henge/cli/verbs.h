@@ -30,6 +30,7 @@ struct verb_table {
     const char *introduction, *notes; /* of the group's --help, before and after the list */
     const struct verb *verbs;
     size_t count;
+    verb_function *fallback; /* optional; runs for a name that is neither listed nor a typo */
     const struct verb_section
         *sections; /* optional; in table order, terminated by an empty entry */
     /* The tables of those commands that have one; the rest is NULL. */
@@ -45,17 +46,23 @@ int verb_table_run_group(const struct verb_table *table, int argc, char **argv);
 /* The commands, one per line in columns. */
 void verb_table_print(const struct verb_table *table, FILE *out);
 
-extern const struct verb_table cluster_verbs, bench_verbs, keys_verbs, topology_verbs;
+extern const struct verb_table cluster_verbs, bench_verbs, keys_verbs;
 
 /* completion.c: prints the script that completes the words of the table in this shell. False: it
  * knows no such shell. */
 bool completion_print(const struct verb_table *table, const char *shell, FILE *out);
 
 /* The commands of the table in henge.c, and `henge ring plan`. */
-verb_function verb_status, verb_top, verb_load, verb_check, verb_wait, verb_explain, verb_members,
-    verb_info, verb_lookup, verb_ring, verb_ring_plan, verb_events, verb_change, verb_report_check,
-    verb_evict, verb_http, verb_keygen, verb_cluster, verb_sim, verb_bench, verb_config,
-    verb_reload, verb_keys, verb_topology, verb_topology_export, verb_topology_import,
+verb_function verb_status, verb_top, verb_check, verb_wait, verb_explain, verb_members, verb_info,
+    verb_lookup, verb_ring, verb_ring_plan, verb_events, verb_change, verb_report_check, verb_evict,
+    verb_http, verb_keygen, verb_cluster, verb_sim, verb_bench, verb_config, verb_reload, verb_keys,
     verb_topology_ok_to_stop;
+
+/* The row of `henge topology` that every build has. */
+#define VERB_OK_TO_STOP                                                                            \
+    {                                                                                              \
+        "ok-to-stop", "NAME...", "check whether members or zones can stop together",               \
+            verb_topology_ok_to_stop                                                               \
+    }
 
 #endif

@@ -334,13 +334,27 @@ static int timed_out(const json_t *info, long timeout_s, const char *what) {
                         advice[0] != '\0' ? "; next step: " : "", advice);
 }
 
+/* Returns NULL after an error message. A daemon that cannot read the cluster's managed topology can
+ * judge only the conditions that do not depend on it. */
+static json_t *info_ask(const struct wait_options *options) {
+    json_t *info = command_ask(command_request("info"), COMMAND_ASK_MS);
+    const char *error = json_text(info, "topology_error", NULL);
+    if (error != NULL &&
+        (options->ring_ready || options->stable || options->settled || options->names_count > 0)) {
+        (void)command_fail("%s", error);
+        json_decref(info);
+        return NULL;
+    }
+    return info;
+}
+
 static int wait_for(const struct wait_options *options) {
     struct calm calm = {.since_ms = 0};
     struct members_state members = {.since_ms = 0};
     const bool has_names = options->names_count > 0;
     const uint64_t begin_ms = clock_ms();
     for (;;) {
-        json_t *info = command_ask(command_request("info"), COMMAND_ASK_MS);
+        json_t *info = info_ask(options);
         const bool awaits_departure =
             options->drained && !json_flag(json_object_get(info, "topology"), "is_managed");
         const char *verb = awaits_departure ? "members" : "topology";

@@ -46,7 +46,8 @@ void sim_settings_hosts(struct sim_settings *settings, uint32_t hosts) {
 bool sim_settings_are_valid(const struct sim_settings *settings) {
     struct record_fields fields;
     const struct henge_config *config = &settings->config;
-    return settings->hosts > 0 && settings->hosts <= SIM_HOSTS_MAX && config->members_max >= 2 &&
+    return (settings->topology_stores == 0 || sim_hooks.boot != NULL) && settings->hosts > 0 &&
+           settings->hosts <= SIM_HOSTS_MAX && config->members_max >= 2 &&
            config->members_max <= UINT16_MAX - 1 && config->datagram_bytes >= 576 &&
            config->datagram_bytes <= 1452 && own_record_fields(config, &fields) == HENGE_OK;
 }
@@ -371,6 +372,10 @@ const struct member *sim_look(const struct sim *sim, uint32_t at, uint32_t subje
 struct topology_id sim_topology_id(const struct sim *sim, uint32_t host) {
     const struct topology_blob *record = membership_topology(sim->hosts[host].gossip->membership);
     return record != NULL ? record->id : (struct topology_id){0};
+}
+
+uint64_t sim_topology_run(const struct sim *sim, uint32_t host) {
+    return sim_hooks.run(&sim->hosts[host]);
 }
 
 const struct model_store *sim_topology_store(const struct sim *sim) {

@@ -8,7 +8,7 @@
  *     host_clock.c      a host's clocks
  *     inbox.c           the socket: packets for a host that does not read them yet
  *     node_scheduler.c  the two halves of a node: their input, and when they step
- *     managed.c         a host's application under a managed topology
+ *     hooks.h           a host's application under a managed topology
  *     hints.c           a host's application that reports failed requests
  *     links.c           cuts and delays between groups of hosts
  *     uplinks.c         links of limited capacity, shared by a group of hosts
@@ -25,6 +25,7 @@
 #include "base/map.h"
 #include "base/random.h"
 #include "tools/sim/engine/event_queue.h"
+#include "tools/sim/engine/hooks.h"
 #include "tools/sim/engine/model_store.h"
 #include "tools/sim/engine/packet.h"
 #include "tools/sim/engine/sampling.h"
@@ -245,18 +246,6 @@ static inline bool host_has(const struct host *host, enum sim_action_kind fault)
 static inline bool host_has_store(const struct host *host) {
     return host->number < host->sim->settings.topology_stores;
 }
-
-/* managed.c. In gossip mode, these do nothing. */
-void managed_boot(struct host *host);
-/* Publishes the first report, once observers have seen the node and before it joins. */
-void managed_start(struct host *host);
-/* After the node has stepped. True: the gossip half has more to do. */
-bool managed_step(struct host *host);
-void managed_peers_changed(struct host *host);
-/* The gossip hook; the context is the host. */
-void managed_firm_suspicion(void *context);
-/* Before the node is destroyed: keeps its record for a restart. */
-void managed_end(struct host *host);
 
 /* inbox.c */
 /* A packet has come to the host; takes it over. */

@@ -168,8 +168,15 @@ static void settings_complete(const struct host *host, const struct henge_config
     }
 }
 
+static void peers_changed(void *context) {
+    struct host *host = context;
+    if (host->managed != NULL) {
+        sim_hooks.peers_changed(host);
+    }
+}
+
 static void member_changed(void *host, const struct member_change *change) {
-    managed_peers_changed(host);
+    peers_changed(host);
     trace_change(host, change);
 }
 
@@ -186,7 +193,7 @@ static void halves_create(struct host *host, const struct henge_config *config, 
                          .on_event = trace_event,
                          .on_change = member_changed,
                          .on_path_change = trace_path,
-                         .on_firm_suspicion = managed_firm_suspicion,
+                         .on_firm_suspicion = peers_changed,
                          .on_broadcast = trace_broadcast},
         .detector_hooks = {.context = host, .to_gossip = scheduler_to_gossip},
         .live_status = &host->live_status,
@@ -260,7 +267,9 @@ void host_boot(struct host *host, int64_t join_through) {
     ASSERT(done);
     halves_create(host, &config, now_ns);
     ring_restore(host, now_ns);
-    managed_boot(host);
+    if (host->sim->settings.topology_stores > 0) {
+        sim_hooks.boot(host);
+    }
     host->is_up = true;
     host->is_leaving = false;
     host->is_machine_down = false;
@@ -269,7 +278,9 @@ void host_boot(struct host *host, int64_t join_through) {
     trace_boot(host, false);
     host->seed_host = SIM_NOBODY;
     host->gossip->now_ns = now_ns;
-    managed_start(host);
+    if (host->managed != NULL) {
+        sim_hooks.start(host);
+    }
     host_join(host, join_through, now_ns);
     scheduler_touch(host);
 }
@@ -306,7 +317,9 @@ void host_end(struct host *host) {
 
 void host_destroy_node(struct host *host) {
     struct sim *sim = host->sim;
-    managed_end(host);
+    if (host->managed != NULL) {
+        sim_hooks.end(host);
+    }
     host->is_up = false;
     host->is_machine_down = seed_of(host, SEED_MACHINE) % 2 == 0;
     stream_host_gone(host);

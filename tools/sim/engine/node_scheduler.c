@@ -245,7 +245,9 @@ void scheduler_run(struct host *host) {
     while (goes_on && round < ROUNDS_MAX) {
         bool gossip_stepped = run_role(host, HOST_GOSSIP);
         goes_on = run_role(host, HOST_DETECTOR) || gossip_stepped;
-        goes_on = (!scheduler_is_stalled(host, HOST_GOSSIP) && managed_step(host)) || goes_on;
+        goes_on = (host->managed != NULL && !scheduler_is_stalled(host, HOST_GOSSIP) &&
+                   sim_hooks.step(host)) ||
+                  goes_on;
         round += goes_on;
     }
     if (goes_on) {
