@@ -136,12 +136,17 @@ expect 0 '3 seeds, 0 with violations' "$sim" --nodes 4 --duration 10 --seeds 3 -
 
 # A stalled member is marked down although it is running.
 printf 'nodes 10\nstores 3\nat 30 pause 4 for 10\n' >"$scratch/stall.sim"
-expect 0 ' 1 (on healthy members: 0)' "$sim" --scenario "$scratch/stall.sim"
-expect 0 '"down_marks":1,"wrong_marks":1,"wrong_marks_on_healthy":0' \
-    "$sim" --scenario "$scratch/stall.sim" --json
+if [ -n "${WITHOUT_REPLICATION:-}" ]; then
+    expect 2 'built without the managed topology' "$sim" --scenario "$scratch/stall.sim"
+else
+    expect 0 ' 1 (on healthy members: 0)' "$sim" --scenario "$scratch/stall.sim"
+    expect 0 '"down_marks":1,"wrong_marks":1,"wrong_marks_on_healthy":0' \
+        "$sim" --scenario "$scratch/stall.sim" --json
+fi
 
 # Every built-in scenario, small and short, in every profile.
 for name in $("$sim" --list | cut -d ' ' -f 1); do
+    [[ $name != managed || -z ${WITHOUT_REPLICATION:-} ]] || continue
     for profile in henge lifeguard classic; do
         expect 0 '"violations_count":0' \
             "$sim" --scenario "$name" --nodes 24 --duration 130 --profile $profile --json --shrink 0

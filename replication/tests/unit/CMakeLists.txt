@@ -7,3 +7,5 @@ endfunction()
 
 henge_add_cases(test_simulation_kit simulation/test_operations.c)
 target_link_libraries(test_simulation_kit PRIVATE operations)
+
+henge_add_cases(test_sim_runs sim_runs/test_epoch_measures.c)
