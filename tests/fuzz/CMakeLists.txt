@@ -19,11 +19,10 @@ target_link_options(fuzz_hosts INTERFACE LINKER:--wrap=pool_sizes_of,--undefined
 
 # henged without its main function and its worker thread.
 add_library(fuzz_daemon STATIC daemon.c
-    ${PROJECT_SOURCE_DIR}/replication/lib/stores/network/store_open.c # without the network stores
     "$<FILTER:$<TARGET_OBJECTS:admin_core>,EXCLUDE,/worker\\.c>")
 henge_tool_settings(fuzz_daemon)
 target_link_libraries(fuzz_daemon PRIVATE admin_requests henged_settings daemon_loader admin_settings
-    admin_log ring_plan tools_common PUBLIC fuzz_hosts replica topology stores)
+    admin_log ring_plan tools_common PUBLIC fuzz_hosts transfers)
 target_link_options(fuzz_daemon INTERFACE LINKER:--wrap=resolve_seed,--wrap=clock_ms)
 
 foreach(name config data_dir delta greeting installed keys_file packet probe ring topology_record wire)

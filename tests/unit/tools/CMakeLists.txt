@@ -7,16 +7,12 @@ henge_unit_test(test_henge TIER quick
         test_health.c
         test_hostile_replies.c
         test_keygen.c
-        test_load.c
-        ${PROJECT_SOURCE_DIR}/replication/admin/load/kinds.c
-        ${PROJECT_SOURCE_DIR}/replication/admin/load/summary.c
-        ${PROJECT_SOURCE_DIR}/replication/admin/load/timeline.c
         test_ring_diff.c
         test_show.c
         test_table.c
         test_topology_words.c
         test_utf8.c
-    LINK henge_command control_client tools_common topology runtime Threads::Threads)
+    LINK henge_command control_client tools_common runtime Threads::Threads)
 henge_unit_test(test_henged TIER quick
     SOURCES
         ${PROJECT_SOURCE_DIR}/core/metrics/metric_table.c

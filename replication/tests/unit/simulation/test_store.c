@@ -1,4 +1,5 @@
-/* tests/unit/simulation/test_store.c - the simulated topology store fails as it is told to. */
+/* replication/tests/unit/simulation/test_store.c - the simulated topology store fails as it is told
+ * to. */
 #include "base/clock.h"
 #include "replication/lib/simulation/store.h"
 #include <criterion/criterion.h>

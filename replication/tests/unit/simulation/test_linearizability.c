@@ -1,5 +1,5 @@
-/* tests/unit/simulation/test_linearizability.c - the checker agrees with an exhaustive search, and
- * copes with hot keys. */
+/* replication/tests/unit/simulation/test_linearizability.c - the checker agrees with an exhaustive
+ * search, and copes with hot keys. */
 #include "base/random.h"
 #include "replication/lib/simulation/linearizability.h"
 #include <criterion/criterion.h>

@@ -1,4 +1,5 @@
-/* tests/unit/simulation/test_table.c - the in-memory table agrees with an array of versions. */
+/* replication/tests/unit/simulation/test_table.c - the in-memory table agrees with an array of
+ * versions. */
 #include "base/random.h"
 #include "replication/lib/simulation/table.h"
 #include <criterion/criterion.h>
