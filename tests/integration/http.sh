@@ -50,7 +50,8 @@ if command -v promtool >/dev/null; then
     promtool check rules "$prometheus/alerts.yml" || fail "promtool refuses the alerts"
 fi
 # henged has no replica, so kv/load.py checks those metrics.
-for metric in $(grep -oh 'henge_[a-z_]*' "$prometheus"/* | grep -v '^henge_replica_'); do
+absent="^henge_replica_${WITHOUT_REPLICATION:+|^henge_store_certificate_}"
+for metric in $(grep -oh 'henge_[a-z_]*' "$prometheus"/* | grep -vE "$absent"); do
     [[ $metrics == *"# TYPE ${metric%_bucket} "* ]] ||
         fail "$prometheus uses $metric, which is not there"
 done

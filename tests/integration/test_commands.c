@@ -57,6 +57,17 @@ Test(commands, a_preview_refuses_lists) {
     daemons_end(directory);
 }
 
+#if BUILT_WITH_REPLICATION
+Test(commands, run_the_benchmarks_of_a_managed_topology) {
+    static const struct complaint complaints[] = {
+        {"henge bench topology --nodes 4 --epochs 1 --json", 0, "\"epoch to 99%\""},
+        {"henge bench failover --case 2 --rounds 1 --json", 0, "crash: first write"},
+    };
+    expect_all(complaints, sizeof(complaints) / sizeof(complaints[0]));
+    daemons_end(directory);
+}
+#endif
+
 Test(commands, of_henge_report_what_is_wrong) {
     static const struct complaint complaints[] = {
         {"henge", 2, "missing command; see 'henge --help'"},
@@ -83,10 +94,6 @@ Test(commands, of_henge_report_what_is_wrong) {
         {"henge bench route --members 10 --down 3 --rounds 1 --json", 0, "locate_many, cold"},
         {"henge bench swap --rounds 1 --json", 0, "\"bench\""},
         {"henge bench ring_change --rounds 1 --json", 0, "\"bench\""},
-#if BUILT_WITH_REPLICATION
-        {"henge bench topology --nodes 4 --epochs 1 --json", 0, "\"epoch to 99%\""},
-        {"henge bench failover --case 2 --rounds 1 --json", 0, "crash: first write"},
-#endif
         {"henge bench cluster --nodes 1", 2, "'1'"},
         {"henge bench cluster --phases bogus", 2, "bogus"},
         {"henge bench cluster --nodes 3 --idle 1 --phases idle --json", 0, "\"bench\""},
