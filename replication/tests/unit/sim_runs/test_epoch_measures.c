@@ -60,7 +60,7 @@ Test(measures, epochs_spread_quickly_and_the_store_load_does_not_grow) {
     cr_expect_eq(topology->behind, 0);
     cr_expect_eq(result.figures.epoch_reach.count, topology->epochs);
     cr_expect_lt(result.figures.epoch_reach.max_ns, 300 * NS_PER_MS);
-    cr_expect_gt(topology->bytes_per_epoch, 150 * SIM_PACKET_OVERHEAD);
+    cr_expect_gt(topology->bytes_per_epoch, UINT64_C(150) * SIM_PACKET_OVERHEAD);
     cr_expect_lt(topology->bytes_per_epoch, 150 * topology->record_bytes / 4);
     cr_expect_gt(small_requests, 0);
     cr_expect_leq(topology->store_requests_per_s_milli, small_requests * 11 / 10);
