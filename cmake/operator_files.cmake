@@ -22,7 +22,7 @@ install(DIRECTORY ${packaging}/container DESTINATION ${CMAKE_INSTALL_DATADIR}/he
 # It serves both servers, so it goes in the package on which both depend.
 install(PROGRAMS ${kv}/migrate TYPE BIN RENAME henge-migrate COMPONENT programs)
 
-# The servers' files are made from the templates in packaging/server.
+# The servers' files are made from the templates in replication/packaging/server.
 set(settings_of_kv "\
 # The limit of the data on this member, in MiB.
 # map_mb = 65536")
@@ -37,8 +37,8 @@ foreach(engine kv rocks)
     set(package henge-${engine})
     set(engine_settings "${settings_of_${engine}}")
     set(made ${PROJECT_BINARY_DIR}/packaging/${package})
-    configure_file(${packaging}/server/conf.in ${made}/conf @ONLY)
-    configure_file(${packaging}/server/service.in ${made}/service @ONLY)
+    configure_file(${PROJECT_SOURCE_DIR}/replication/packaging/server/conf.in ${made}/conf @ONLY)
+    configure_file(${PROJECT_SOURCE_DIR}/replication/packaging/server/service.in ${made}/service @ONLY)
     henge_copy_replacing(${made}/service ${made}/${package}.service /usr/bin/ "")
     henge_copy_replacing(${made}/conf ${made}/${package}.conf /usr/share/${package}/ "The sample ")
     henge_copy_replacing(${deploy}/cluster.conf ${made}/cluster.conf henge-kv ${package})

@@ -9,7 +9,7 @@ packaging=$top/packaging
 expect 0 "Overall exposure" systemd-analyze security --offline=true --threshold=20 "$packaging/henged.service"
 if [ -z "${WITHOUT_REPLICATION:-}" ]; then
     expect 0 "Overall exposure" systemd-analyze security --offline=true --threshold=20 "$top/replication/examples/kv/deploy/kv.service"
-    sed 's/@package@/henge-kv/g; s/@engine@/kv/' "$packaging/server/service.in" >"$scratch/henge-kv.service"
+    sed 's/@package@/henge-kv/g; s/@engine@/kv/' "$top/replication/packaging/server/service.in" >"$scratch/henge-kv.service"
     expect 0 "Overall exposure" systemd-analyze security --offline=true --threshold=20 "$scratch/henge-kv.service"
 fi
 expect 0 SUCCESS promtool test rules "$top/tests/checks/alerts.yml"

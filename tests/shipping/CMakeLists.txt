@@ -20,7 +20,8 @@ henge_check_test(packages TIER ci SCRIPT packages.py ARGUMENTS ${PROJECT_BINARY_
 set(packaging ${PROJECT_SOURCE_DIR}/packaging)
 henge_check_test(packages_on_debian TIER long SCRIPT ${packaging}/test SERIAL TIMEOUT 3600)
 foreach(engine kv rocks)
-    henge_check_test(deployment_${engine} TIER long SCRIPT ${packaging}/test-deployment
+    henge_check_test(deployment_${engine} TIER long
+        SCRIPT ${PROJECT_SOURCE_DIR}/replication/packaging/test-deployment
         ARGUMENTS henge-${engine} SERIAL TIMEOUT 3600)
 endforeach()
 set_property(TEST packages_on_debian deployment_kv deployment_rocks

@@ -8,10 +8,11 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 SHIPPED = ("bindings/*", "examples/*", "replication/examples/*", "packaging/*",
+           "replication/packaging/*",
            "tools/sim/scenarios/*", "PREFIX/*", "*Dockerfile*", "*.service", "*.yaml", "*.yml")
 # check_code_blocks covers the manual. The files in share/ come from the sources above.
-NOT_SHIPPED = ("*.md", "PREFIX/share/*", "tests/*", "*/tests/*", "bench/*", "packaging/test*",
-               "*CMakeLists.txt", "*/rustfmt.toml")
+NOT_SHIPPED = ("*.md", "PREFIX/share/*", "tests/*", "*/tests/*", "bench/*", "*packaging/test*",
+               "replication/packaging/*.cmake", "*CMakeLists.txt", "*/rustfmt.toml")
 
 
 def matches(file, patterns):
