@@ -18,15 +18,6 @@ string(REGEX REPLACE "/$" "" HENGE_PREFIX_FROM_PC "${HENGE_PREFIX_FROM_PC}")
 configure_file(${PROJECT_SOURCE_DIR}/cmake/henge.pc.in ${PROJECT_BINARY_DIR}/henge.pc @ONLY)
 install(FILES ${PROJECT_BINARY_DIR}/henge.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
 
-if(HENGE_REPLICATION)
-    install(TARGETS henge_stores_shared henge_stores_static EXPORT hengeTargets
-        LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT stores NAMELINK_COMPONENT development
-        ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
-    configure_file(${PROJECT_SOURCE_DIR}/cmake/henge-stores.pc.in ${PROJECT_BINARY_DIR}/henge-stores.pc @ONLY)
-    install(FILES ${PROJECT_BINARY_DIR}/henge-stores.pc
-        DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
-endif()
-
 if(TARGET henge_jemalloc)
     # Not in the export: hengeConfig.cmake describes it, with jemalloc found on the user's machine.
     install(TARGETS henge_jemalloc ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)

@@ -30,13 +30,17 @@ else()
 endif()
 option(HENGE_LIBRARY_ONLY "build no programs, examples or tests" ${is_embedded})
 option(HENGE_ADMIN "with HENGE_LIBRARY_ONLY, also build libhenge-admin, which needs jansson" OFF)
+set(HENGE_REPLICATION AUTO CACHE STRING
+    "build the managed topology and replication: ON, OFF, or AUTO for only if replication/ exists")
+
+find_package(PkgConfig REQUIRED)
 set(has_layer OFF)
 if(EXISTS ${PROJECT_SOURCE_DIR}/replication/CMakeLists.txt)
     set(has_layer ON)
 endif()
-option(HENGE_REPLICATION "build the managed topology and replication, which are in replication/" ${has_layer})
-
-find_package(PkgConfig REQUIRED)
+if(HENGE_REPLICATION STREQUAL "AUTO")
+    set(HENGE_REPLICATION ${has_layer})
+endif()
 if(HENGE_REPLICATION AND NOT has_layer)
     message(FATAL_ERROR "HENGE_REPLICATION is on, but this source tree has no replication/. "
         "Set HENGE_REPLICATION=OFF, or restore that folder.")

@@ -1,12 +1,12 @@
 # Debian packages of a build, without building again: `tools/dev/package`, which docs/building.md describes.
 #
 #     libhenge0      the shared library
-#     libhenge-stores0  the shared library with the etcd and Kubernetes stores
 #     libhenge-admin0   the shared library with the operator interface
 #     libhenge-dev   headers, static libraries, henge.pc, the CMake package
-#     henge          henged as a service, henge, henge-http, henge-migrate, manual pages
+#     henge          henged as a service, henge, henge-http, manual pages
 #     henge-bench    the simulator and the benchmarks
-#     henge-kv, henge-rocks   the programs in replication/servers/, if they are built
+#
+# The replication layer adds its own packages.
 set(packaging ${PROJECT_SOURCE_DIR}/packaging)
 
 # Files of the service. EXCLUDE_FROM_ALL: `cmake --install` alone leaves /etc as it is.
@@ -14,47 +14,15 @@ install(FILES ${packaging}/henged.conf DESTINATION /etc/henge COMPONENT programs
 install(FILES ${packaging}/henged.service DESTINATION lib/systemd/system
     COMPONENT programs EXCLUDE_FROM_ALL)
 
-set(components library stores admin development programs benchmarks)
-
-# operator_files.cmake has made each server's config file and unit.
-set(storage_of_kv LMDB)
-set(storage_of_rocks RocksDB)
-foreach(engine kv rocks)
-    if(NOT TARGET henge_${engine})
-        continue()
-    endif()
-    list(APPEND components ${engine})
-    string(TOUPPER ${engine} upper)
-    set(package henge-${engine})
-    set(package_${engine} ${package})
-    set(made ${PROJECT_BINARY_DIR}/packaging/${package})
-    foreach(file postinst prerm postrm)
-        configure_file(${PROJECT_SOURCE_DIR}/replication/packaging/server/${file}.in ${made}/${file} @ONLY)
-    endforeach()
-    file(CONFIGURE OUTPUT ${made}/conffiles CONTENT "/etc/${package}/${package}.conf\n")
-    set(only_packaged COMPONENT ${engine} EXCLUDE_FROM_ALL)
-    install(FILES ${made}/conf DESTINATION /etc/${package} RENAME ${package}.conf ${only_packaged})
-    install(FILES ${made}/service DESTINATION lib/systemd/system RENAME ${package}.service
-        ${only_packaged})
-    set(CPACK_DEBIAN_${upper}_PACKAGE_CONTROL_EXTRA
-        ${made}/conffiles ${made}/postinst ${made}/prerm ${made}/postrm)
-    set(CPACK_DEBIAN_${upper}_PACKAGE_SECTION database)
-    # henge has the command, and henge-http, which serves the status page and the metrics.
-    set(CPACK_DEBIAN_${upper}_PACKAGE_DEPENDS "henge (= ${PROJECT_VERSION}), \
-libhenge0 (= ${PROJECT_VERSION}), libhenge-stores0 (= ${PROJECT_VERSION}), \
-libhenge-admin0 (= ${PROJECT_VERSION}), passwd")
-    set(CPACK_DEBIAN_${upper}_PACKAGE_RECOMMENDS python3) # for henge-migrate
-    set(CPACK_DEBIAN_${upper}_PACKAGE_SUGGESTS "etcd-server, etcd-client, openssl, redis-tools")
-    set(CPACK_COMPONENT_${upper}_DESCRIPTION
-        "replicated key-value store on ${storage_of_${engine}}, for Redis clients\n\
-Keeps linearizable replicas of each key in different zones, and fails over\n\
-and rebalances by itself. The topology is kept in etcd.")
-endforeach()
+set(components library admin development programs benchmarks)
+set(admin_needs "libhenge0 (= ${PROJECT_VERSION})")
+if(HENGE_REPLICATION)
+    include(${PROJECT_SOURCE_DIR}/replication/packaging/packages.cmake)
+endif()
 
 foreach(component ${components})
     string(TOUPPER ${component} upper)
     set(package_library libhenge0)
-    set(package_stores libhenge-stores0)
     set(package_admin libhenge-admin0)
     set(package_development libhenge-dev)
     set(package_programs henge)
@@ -78,7 +46,7 @@ set(CPACK_STRIP_FILES ON)
 install(CODE "file(GLOB programs \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/bin/henge-bench-*\")
     execute_process(COMMAND ${CMAKE_STRIP} \${programs} COMMAND_ERROR_IS_FATAL ANY)"
     COMPONENT benchmarks EXCLUDE_FROM_ALL)
-foreach(component LIBRARY STORES ADMIN)
+foreach(component LIBRARY ADMIN)
     set(CPACK_DEBIAN_${component}_PACKAGE_CONTROL_EXTRA ${packaging}/triggers)
 endforeach()
 set(CPACK_PACKAGE_VERSION ${PROJECT_VERSION})
@@ -90,20 +58,14 @@ set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_SECTION libs)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
-    "libhenge0 (= ${PROJECT_VERSION}), libhenge-stores0 (= ${PROJECT_VERSION}), \
-libhenge-admin0 (= ${PROJECT_VERSION}), libck-dev, libxxhash-dev, libsodium-dev, libjansson-dev")
+    "${admin_needs}, libhenge-admin0 (= ${PROJECT_VERSION}), libck-dev, libxxhash-dev, libsodium-dev, libjansson-dev")
 if(URING_FOUND)
     string(APPEND CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS ", liburing-dev")
 endif()
-# libcurl is loaded at run time, so dpkg-shlibdeps does not see it.
-set(CPACK_DEBIAN_STORES_PACKAGE_SECTION libs)
-set(CPACK_DEBIAN_STORES_PACKAGE_DEPENDS "libhenge0 (= ${PROJECT_VERSION}), libcurl4")
 set(CPACK_DEBIAN_ADMIN_PACKAGE_SECTION libs)
-set(CPACK_DEBIAN_ADMIN_PACKAGE_DEPENDS
-    "libhenge0 (= ${PROJECT_VERSION}), libhenge-stores0 (= ${PROJECT_VERSION})")
+set(CPACK_DEBIAN_ADMIN_PACKAGE_DEPENDS "${admin_needs}")
 set(CPACK_DEBIAN_ADMIN_PACKAGE_SUGGESTS henge) # for the command and henge-http
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_RECOMMENDS libgcrypt20) # also loaded at run time
-set(CPACK_DEBIAN_PROGRAMS_PACKAGE_RECOMMENDS libcurl4)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS ${PROJECT_BINARY_DIR} ${PROJECT_BINARY_DIR}/tools)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SUGGESTS "libjemalloc-dev")
 set(CPACK_DEBIAN_PROGRAMS_PACKAGE_CONTROL_EXTRA
@@ -113,8 +75,6 @@ set(CPACK_DEBIAN_BENCHMARKS_PACKAGE_DEPENDS "henge (= ${PROJECT_VERSION})")
 set(CPACK_COMPONENT_LIBRARY_DESCRIPTION
     "cluster membership and consistent hashing library\n\
  Gossip-based membership, a hash ring with wait-free lookups, and messaging.")
-set(CPACK_COMPONENT_STORES_DESCRIPTION
-    "etcd and Kubernetes stores for henge\n Keeps the record of a managed topology in etcd or a ConfigMap.")
 set(CPACK_COMPONENT_ADMIN_DESCRIPTION
     "operator interface for applications that embed henge\n\
  Serves the control socket, the status page, metrics and health checks.")

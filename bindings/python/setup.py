@@ -32,7 +32,7 @@ class BuildLibrary(build_ext):
 
     def build_extension(self, extension: Extension) -> None:
         options = ["-DHENGE_LIBRARY_ONLY=ON",
-                   "-DHENGE_REPLICATION=" + (os.environ.get("HENGE_REPLICATION") or "ON"),
+                   "-DHENGE_REPLICATION=" + (os.environ.get("HENGE_REPLICATION") or "AUTO"),
                    "-DCMAKE_BUILD_TYPE=" + os.environ.get("CMAKE_BUILD_TYPE", "Release")]
         if "CMAKE_GENERATOR" not in os.environ and shutil.which("ninja"):
             options.append("-GNinja")

@@ -62,15 +62,20 @@ fn link_from_source(root: &Path, packages: &[&str], has_replica: bool) -> Result
     }
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("OUT_DIR is not set")?);
     let build = out.join("build");
-    let has_replication =
-        has_replica || has_feature("REPLICATION") || !has_feature("NO_REPLICATION");
+    let replication = if has_replica || has_feature("REPLICATION") {
+        "ON"
+    } else if has_feature("NO_REPLICATION") {
+        "OFF"
+    } else {
+        "AUTO"
+    };
 
     let mut configure = Command::new("cmake");
     configure.arg("-S").arg(root).arg("-B").arg(&build);
     configure.args(["-DHENGE_LIBRARY_ONLY=ON", "-DCMAKE_INSTALL_LIBDIR=lib"]);
     configure.arg(format!("-DHENGE_ADMIN={has_replica}"));
     configure.arg(format!("-DHENGE_NETWORK_STORES={has_replica}"));
-    configure.arg(format!("-DHENGE_REPLICATION={has_replication}"));
+    configure.arg(format!("-DHENGE_REPLICATION={replication}"));
     configure.args(profile_options());
     if env::var_os("CMAKE_GENERATOR").is_none()
         && !build.join("CMakeCache.txt").exists()

@@ -1,7 +1,7 @@
 /* admin.c - the operator interface: the `henge` command, /readyz and /metrics.
  *
- * It comes from libhenge-admin, which a henge that was built without replication lacks. Define
- * WITHOUT_ADMIN to build the store with libhenge alone. */
+ * It comes from libhenge-admin, which a library-only build of henge lacks. Define WITHOUT_ADMIN to
+ * build the store with libhenge alone. */
 #include "store.h"
 
 #ifndef WITHOUT_ADMIN

@@ -12,8 +12,6 @@ if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     henge_check_test(check_sanitizer_fence TIER ci SCRIPT sanitizer_fence.sh)
     henge_check_test(check_old_glibc TIER ci SCRIPT old_glibc.sh ARGUMENTS ${PROJECT_BINARY_DIR})
     henge_check_test(check_old_liburing TIER ci SCRIPT old_liburing.sh ARGUMENTS ${PROJECT_BINARY_DIR})
-    henge_check_test(check_without_replication TIER ci
-        SCRIPT without_replication.sh ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
     henge_check_test(check_packaging TIER ci SCRIPT packaging.sh)
     foreach(tool cmake cargo pip library)
         henge_check_test(check_dependent_${tool} TIER ci SCRIPT dependents.sh ARGUMENTS ${tool}
@@ -49,5 +47,7 @@ if(HENGE_REPLICATION AND HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     henge_needs_installed_tree(check_rust)
     henge_check_test(check_dependent_cargo_replica TIER ci
         SCRIPT dependents.sh ARGUMENTS cargo_replica TIMEOUT 900)
+    henge_check_test(check_without_replication TIER ci
+        SCRIPT without_replication.sh ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
     henge_check_test(check_planted_layers TIER ci SCRIPT layers.sh)
 endif()

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# without_replication.sh BUILD: with HENGE_REPLICATION=OFF, libhenge builds and installs by itself,
-# explains the settings that it cannot honor, and routes in a cluster of BUILD's daemons, both in gossip
-# mode and under a managed topology. To save time, most objects are taken from $REUSED_BUILD if that is set.
+# without_replication.sh BUILD: with HENGE_REPLICATION=OFF, the libraries build and install by themselves.
+# They and the programs explain what they cannot do, and route in a cluster of BUILD's daemons, both in
+# gossip mode and under a managed topology. tools/dev/runtime-alone tests everything else in such a build.
+# To save time, most objects are taken from $REUSED_BUILD if that is set.
 # shellcheck source=/dev/null disable=SC2154 # common.sh sets top and scratch
 . "$(dirname "$0")/common.sh"
 tools=$(realpath "$1")/tools
@@ -24,12 +25,18 @@ eventually() {
 ask() { "$tools/henge" "$@" --control "$scratch/control"; }
 keys_of_full() { HENGE_JOIN=$seed "$@" ./embed | grep -c 'is owned by full'; }
 
-expect 1 "libhenge-admin needs the managed topology" \
-    cmake -S "$top" -B conflict -G Ninja -DHENGE_REPLICATION=OFF -DHENGE_ADMIN=ON
-expect 0 "building only libhenge" cmake -S "$top" -B build -G Ninja -DHENGE_REPLICATION=OFF \
+# The programs are left out if one of their libraries is missing.
+cat >pkg-config <<'END'
+#!/bin/sh
+case $* in *jemalloc*) exit 1 ;; esac
+exec pkg-config "$@"
+END
+chmod +x pkg-config
+expect 0 "building only the library" cmake -S "$top" -B build -G Ninja -DHENGE_REPLICATION=OFF \
+    -DHENGE_ADMIN=ON -DPKG_CONFIG_EXECUTABLE="$PWD/pkg-config" \
     -DCMAKE_INSTALL_LIBDIR=lib -DCMAKE_C_FLAGS="-Wall -Wextra -Wconversion -Werror"
-expect 1 "" grep -iE '^[a-z_]*(jansson|curl|criterion)' build/CMakeCache.txt
-expect 1 "" grep -E '"file".*/(replication/lib|services/simulation)/' build/compile_commands.json
+expect 1 "" grep -iE '^[a-z_]*(curl|criterion)' build/CMakeCache.txt
+expect 1 "" grep -E "\"file\": \"$top/(replication|tools)/" build/compile_commands.json
 expect 0 "" cmake --build build --parallel 2
 expect 0 "" cmake --install build --prefix prefix
 expect 1 "" grep -r henge-stores prefix/lib/pkgconfig prefix/lib/cmake
@@ -58,6 +65,19 @@ for source in "$top"/examples/{embed,watch}.c logs.c; do
     expect 0 "" cc "$source" "${flags[@]}" -Wl,-rpath,"$PWD/prefix/lib" -o "$(basename "$source" .c)"
 done
 expect 0 "" cc -DWITHOUT_ADMIN "$top"/examples/quorum/*.c "${flags[@]}" -llmdb -lmicrohttpd -pthread -o quorum-store
+read -ra flags < <(PKG_CONFIG_PATH=prefix/lib/pkgconfig pkg-config --cflags --libs henge-admin)
+expect 0 "" cc "$top"/examples/quorum/*.c "${flags[@]}" -llmdb -lmicrohttpd -pthread -o quorum-store
+
+expect 0 "" cmake -S "$top" -B programs -G Ninja -DHENGE_REPLICATION=OFF -DHENGE_TESTS=OFF
+expect 0 "" cmake --build programs --parallel 2 --target henge henged henge_sim
+lean=$PWD/programs/tools
+absent="was built without the managed topology and replication"
+for command in load "topology show" "topology init" "bench store"; do
+    read -ra words <<<"$command"
+    expect 1 "'henge $command' is not available, because henge $absent" "$lean/henge" "${words[@]}"
+done
+expect 2 "stores: henge $absent" "$lean/henge-sim" --scenario managed
+expect 2 "topology.store: henge $absent" "$lean/henged" --insecure --topology-store none --validate
 
 for store in none "file://$PWD/topology"; do
     expect 1 "topology.store: henge was built without" env HENGE_TOPOLOGY_STORE="$store" ./embed
@@ -75,6 +95,12 @@ seed=$(grep -om1 '127[.]0[.]0[.]1:[0-9]*' <<<"$said")
 eventually 3 keys_of_full env HENGE_WEIGHT=0
 eventually "is owned by owner" env HENGE_JOIN="$seed" HENGE_NAME=owner HENGE_WEIGHT=50 ./embed
 
+"$lean/henged" --name lean --bind 127.0.0.1:0 --insecure --preset local --control "$scratch/lean" \
+    --weight 0 --join "$seed" 2>lean.log &
+children+=($!)
+eventually full "$lean/henge" members --control "$scratch/lean"
+eventually '"is_safe": true' "$lean/henge" topology ok-to-stop lean --json --control "$scratch/lean"
+
 # A member without the features of a topology would block both of these changes.
 ./watch "$seed" >watch.log 2>&1 &
 children+=($!)
@@ -84,4 +110,13 @@ eventually "" ask topology partition
 
 # The node now routes by the topology, so its weight no longer gives it any keys.
 eventually 3 keys_of_full env HENGE_NAME=heavy HENGE_WEIGHT=50
+
+# The daemon routes too, but must not answer questions about the topology as if in gossip mode.
+eventually "is full, with fencing token" "$lean/henge" lookup key --control "$scratch/lean"
+for command in load "topology show" "topology ok-to-stop lean" "wait --stable" "wait --drained full"; do
+    read -ra words <<<"$command"
+    expect 1 "lean cannot answer this, because its henge $absent" \
+        "$tools/henge" "${words[@]}" --control "$scratch/lean"
+done
+expect 0 alive "$lean/henge" wait --alive 2 --control "$scratch/lean"
 finish

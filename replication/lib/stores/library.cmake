@@ -67,3 +67,12 @@ endif()
 
 add_library(henge::stores ALIAS henge_stores_shared)
 add_library(henge::stores_static ALIAS henge_stores_static)
+
+if(HENGE_INSTALL)
+    install(TARGETS henge_stores_shared henge_stores_static EXPORT hengeTargets
+        LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT stores NAMELINK_COMPONENT development
+        ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
+    configure_file(${CMAKE_CURRENT_LIST_DIR}/henge-stores.pc.in ${PROJECT_BINARY_DIR}/henge-stores.pc @ONLY)
+    install(FILES ${PROJECT_BINARY_DIR}/henge-stores.pc
+        DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
+endif()
