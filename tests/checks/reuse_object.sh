@@ -1,6 +1,7 @@
 #!/bin/sh
 # reuse_object.sh COMPILER ARGUMENT...: a compiler launcher for tests that build henge once more. It compiles
 # one file of each target, which checks the target's flags, and takes the other objects from $REUSED_BUILD.
+# With $FLAGS_ARE_CHECKED, it takes every object that exists there.
 object=
 previous=
 for argument in "$@"; do
@@ -12,7 +13,8 @@ original=${object#_deps/henge-build/}
 case $original in
     */henge_internal_*) original=${original%%henge_internal_*}${original#*henge_internal_} ;;
 esac
-if [ ! -f "$REUSED_BUILD/$original" ] || mkdir "${object%%.dir/*}.dir/compiled" 2>/dev/null; then
+if [ ! -f "$REUSED_BUILD/$original" ] ||
+    { [ -z "${FLAGS_ARE_CHECKED:-}" ] && mkdir "${object%%.dir/*}.dir/compiled" 2>/dev/null; }; then
     exec "$@"
 fi
 exec objcopy --remove-section='.gnu.lto_*' --remove-section='.gnu.debuglto_*' "$REUSED_BUILD/$original" "$object"
