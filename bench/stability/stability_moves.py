@@ -93,6 +93,8 @@ def main() -> None:
     ignore_inherited_settings()
     os.environ["HENGE_RING_POLICY"] = policy
     create_bridge()
+    if policy == "storage":
+        os.environ["HENGE_DATA_DIR"] = os.getcwd()  # private, and files are named after the member
     members = form(plan, [build, build])
     began, waited_s = time.monotonic(), members[0].cpu_wait_s()
     samples = observe(plan, members)
