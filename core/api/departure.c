@@ -5,6 +5,7 @@
 #include "core/api/departure.h"
 #include "base/log.h"
 #include "core/background/seed_names.h"
+#include "core/node/views/view.h"
 #include "core/runtime/registry.h"
 #include "henge/henge.h"
 
@@ -26,7 +27,7 @@ static bool leave_would_move_keys(struct henge_node *node) {
     }
     henge_reader_begin(reader, &view);
     const bool is_handing_off = atomic_load_explicit(&node->is_handing_off, memory_order_relaxed);
-    const bool would = henge_view_epoch(view) == 0 && henge_view_installed_version(view) == 0 &&
+    const bool would = view->primaries.epoch == 0 && henge_view_installed_version(view) == 0 &&
                        henge_members_by_slot(view, henge_view_self(view), &self) == HENGE_OK &&
                        self.status != HENGE_LEFT &&
                        (self.ring_state != HENGE_RING_DRAINING || is_handing_off) &&
