@@ -1,10 +1,10 @@
-# A running node, from the top layer to the bottom. config/ and node/ have their own targets.
+# A running node, from the top layer to the bottom. config/, node/ and managed/record/ have their own targets.
 henge_room(runtime
     SOURCES
         api/conditions_api.c api/health.c api/installed_ring.c api/keys.c api/members.c
         api/memory_bound.c api/node.c api/node_calls.c api/node_check.c api/node_join.c
         api/node_maintain.c api/reader.c api/reconfigure.c api/departure.c api/runtime.c api/runtime_parts.c
-        api/ffi.c api/primary.c api/stop_check.c
+        api/ffi.c api/stop_check.c
         api/routing.c api/runtime_tables.c api/socket_address.c api/watchdog.c
         metrics/metric_table.c metrics/prometheus.c metrics/stats.c
         roles/detector_role.c roles/gossip_changes.c roles/gossip_control.c roles/gossip_role.c
@@ -13,15 +13,17 @@ henge_room(runtime
         roles/messenger_io.c roles/placement_writer.c roles/role_loop.c roles/store_initialize.c roles/store_link.c
         roles/store_departure.c roles/store_record.c roles/store_watch.c roles/topology_link.c
         roles/store_votes.c
-        health/condition_epochs.c health/condition_faults.c health/condition_posts.c
+        health/condition_posts.c health/serving.c
         health/application_conditions.c health/condition_readers.c health/condition_view_file.c
         health/condition_ownership.c health/condition_paths.c health/condition_transfers.c
         health/condition_inputs.c health/condition_network.c health/condition_rules.c
         health/conditions.c health/down_members.c health/health_report.c
         health/condition_releases.c health/condition_stops.c health/stop_facts.c
         health/condition_keys.c health/zone_balance.c
-        faults/fault_detector.c faults/link_report.c faults/probe_evidence.c faults/stalls.c
-        faults/link_tally.c faults/serving.c faults/suppression.c faults/zones.c
+        managed/api/primary.c managed/health/condition_epochs.c managed/health/condition_faults.c
+        managed/faults/fault_detector.c managed/faults/link_report.c managed/faults/link_tally.c
+        managed/faults/probe_evidence.c managed/faults/stalls.c managed/faults/suppression.c
+        managed/faults/zones.c
         service/node_census.c service/node_hints.c service/node_topology.c service/service.c
         events/broadcasts.c events/node_event.c events/subscriptions.c
         background/kept_placement.c

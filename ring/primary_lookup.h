@@ -1,6 +1,7 @@
 /* ring/primary_lookup.h - what the ring's kernels read to find a key's primary and fencing token.
  *
- * core/record/primary_table.h builds it from a topology record. Any thread may then read it. */
+ * core/managed/record/primary_table.h builds it from a topology record. Any thread may then read
+ * it. */
 #ifndef RING_PRIMARY_LOOKUP_H
 #define RING_PRIMARY_LOOKUP_H
 

@@ -5,7 +5,7 @@
 
 #include "base/random.h"
 #include "ring/partitions.h"
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 
 enum { FLEET_REPLICAS = 3, FLEET_ZONES_MAX = 16, FLEET_MEMBERS_MAX = 5000, FLEET_SLOTS = 6000 };
 

@@ -1,5 +1,5 @@
 /* core/evidence/evidence.h - what the threads of a node record about its data path: the state
- * behind henge/watchdog.h. The gossip thread samples it (core/faults/fault_detector.h).
+ * behind henge/watchdog.h. The gossip thread samples it (core/managed/faults/fault_detector.h).
  *
  * Recording is wait-free, and any thread may do it. Atomics are relaxed unless noted, because each
  * value stands alone and a lost update only delays a detection. */
@@ -31,7 +31,7 @@ struct henge_watchdog {
 
     /* Gossip thread: the last value of `progress`, and when it was first seen. */
     uint64_t seen_progress, seen_ns;
-    struct stall_timer progress_timer, sync_timer; /* gossip thread: core/faults/serving.c */
+    struct stall_timer progress_timer, sync_timer; /* gossip thread: core/health/serving.c */
 };
 
 struct evidence {

@@ -1,10 +1,11 @@
-/* core/evidence/fault_state.h - the state of core/faults/fault_detector.h. Gossip thread. */
+/* core/evidence/fault_state.h - the state of core/managed/faults/fault_detector.h. Gossip
+ * thread. */
 #ifndef CORE_EVIDENCE_FAULT_STATE_H
 #define CORE_EVIDENCE_FAULT_STATE_H
 
 #include "core/evidence/evidence.h"
 #include "membership/state/record.h"
-#include "core/record/fault_report.h"
+#include "core/managed/record/fault_report.h"
 
 #define FAULT_SAMPLE_NS (250 * NS_PER_MS) /* the interval while a fault is suspected */
 #define TOPOLOGY_POLL_NS NS_PER_S         /* how often a topology asks to be polled */
@@ -52,7 +53,7 @@ struct fault_detector {
     bool is_unpublished; /* the node's metadata has no space for the report */
 };
 
-/* core/faults/serving.h */
+/* core/health/serving.h */
 struct serving {
     /* The reasons for not serving. */
     bool is_starting;  /* health.serving = no, and nothing has been reported since */

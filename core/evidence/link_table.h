@@ -23,7 +23,8 @@ enum link_symptom {
     /* With these, requests still get answers. */
     SYMPTOM_LAG, /* they come much later than from others (replication/lib/replica/requests/lag.c) */
     SYMPTOM_LOSSY, /* connections stall and recover; this does not affect the state */
-    /* It is presumed to fail, because its zones have lost each other (core/record/zone_links.h). */
+    /* It is presumed to fail, because its zones have lost each other
+     * (core/managed/record/zone_links.h). */
     SYMPTOM_PARTITIONED,
     SYMPTOMS
 };

@@ -5,7 +5,7 @@
  * owners are up, and it is not waiting for a dead holder. */
 #include "core/health/condition_keys.h"
 #include "base/min_max.h"
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 #include "core/node/stores/stop_survey.h"
 #include "core/runtime/runtime_internal.h"
 #include "ring/zone_risk.h"

@@ -1,6 +1,6 @@
 /* core/health/condition_network.c - see condition_network.h. */
 #include "core/health/condition_network.h"
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 #include "core/runtime/runtime_internal.h"
 #include <inttypes.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* core/health/condition_ownership.c - see condition_ownership.h. */
 #include "core/health/condition_ownership.h"
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 #include "core/health/down_members.h"
 #include "core/runtime/runtime_internal.h"
 #include "membership/state/table.h"

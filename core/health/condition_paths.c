@@ -1,6 +1,6 @@
 /* core/health/condition_paths.c - see condition_paths.h. */
 #include "core/health/condition_paths.h"
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 #include "core/runtime/runtime_internal.h"
 #include "membership/state/table.h"
 

@@ -7,7 +7,7 @@
 #ifndef CORE_HEALTH_CONDITION_POSTS_H
 #define CORE_HEALTH_CONDITION_POSTS_H
 
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 #include "core/diagnostics/condition_state.h"
 
 /* Posts the cause and the remedy of `state`, or withdraws the condition if that is NULL. Repeating

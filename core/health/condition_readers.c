@@ -1,6 +1,6 @@
 /* core/health/condition_readers.c - see condition_readers.h. */
 #include "core/health/condition_readers.h"
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 #include "core/runtime/view_holders.h"
 
 enum { STALL_S = 3 }; /* far longer than a thread is preempted, even on a busy machine */

@@ -1,6 +1,6 @@
 /* core/health/condition_releases.c - see condition_releases.h. */
 #include "core/health/condition_releases.h"
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 #include "core/runtime/runtime_internal.h"
 #include "membership/state/record_marks.h"
 

@@ -5,7 +5,7 @@
 #define CORE_HEALTH_CONDITION_RULES_H
 
 #include "core/diagnostics/condition_state.h"
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 #include "henge/conditions.h"
 
 enum condition_service {

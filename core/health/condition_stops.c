@@ -1,7 +1,7 @@
 /* core/health/condition_stops.c - see condition_stops.h. */
 #include "core/health/condition_stops.h"
 #include "core/health/condition_ownership.h"
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 #include "core/health/down_members.h"
 #include "core/node/views/view.h"
 #include "core/runtime/runtime_internal.h"

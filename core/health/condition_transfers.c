@@ -1,7 +1,7 @@
 /* core/health/condition_transfers.c - see condition_transfers.h. */
 #include "core/health/condition_transfers.h"
 #include "core/health/condition_keys.h"
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 #include "core/health/down_members.h"
 #include "core/node/stores/store_rings.h"
 #include "core/runtime/runtime_internal.h"

@@ -1,7 +1,7 @@
 /* core/health/condition_view_file.c - see condition_view_file.h. */
 #include "core/health/condition_view_file.h"
 #include "core/background/view_publisher.h"
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 #include "core/runtime/runtime_internal.h"
 
 /* A failure is reported immediately, whereas catching up is part of every restart. */

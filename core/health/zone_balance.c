@@ -1,7 +1,7 @@
 /* core/health/zone_balance.c - see zone_balance.h. */
 #include "core/health/zone_balance.h"
 #include "base/hash.h"
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 
 /* Below this mean load of a zone, a busy member is due to too few tokens rather than to the
  * zones. */

@@ -2,7 +2,7 @@
  * detector. detector_updates.h tracks which ones are outstanding. */
 #include "core/node/gossip_drivers.h"
 #include "core/node/gossip_node.h"
-#include "core/record/zone_links.h"
+#include "core/managed/record/zone_links.h"
 
 static bool send_peer(const struct gossip_node *node, uint32_t slot, bool is_new_process) {
     const struct member *member = membership_member(node->membership, slot);

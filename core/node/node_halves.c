@@ -1,7 +1,7 @@
 /* core/node/node_halves.c - see node_halves.h. */
 #include "core/node/node_halves.h"
 #include "base/hash.h"
-#include "core/record/zone_links.h"
+#include "core/managed/record/zone_links.h"
 #include "core/node/rings/ring_policy.h"
 #include "ring/ring.h"
 #include <string.h>

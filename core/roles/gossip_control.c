@@ -11,7 +11,7 @@
 #include "core/roles/node_lifecycle.h"
 #include "core/runtime/view_holders.h"
 #include "core/events/broadcasts.h"
-#include "core/faults/serving.h"
+#include "core/health/serving.h"
 #include "core/health/condition_inputs.h"
 #include "core/health/conditions.h"
 #include "core/roles/gossip_role.h"

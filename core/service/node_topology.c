@@ -36,8 +36,8 @@ enum henge_status node_topology_restore(struct henge_node *node, const void *byt
     return node_control(node, &control);
 }
 
-/* Release: pairs with the acquire loads in core/api/primary.c, so that a request admitted in this
- * epoch sees the writes that were admitted under older views. */
+/* Release: pairs with the acquire loads in core/managed/api/primary.c, so that a request admitted
+ * in this epoch sees the writes that were admitted under older views. */
 void node_topology_set_ready_epoch(struct henge_node *node, uint64_t epoch) {
     atomic_store_explicit(&node->live_status.ready_epoch, epoch, memory_order_release);
 }

@@ -2,7 +2,7 @@
  * it is asked to, and otherwise adopts the best that it meets. origin.h has the rules. */
 #include "base/log.h"
 #include "core/events/subscriptions.h"
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 #include "services/transfers/transfers_internal.h"
 #include <inttypes.h>
 

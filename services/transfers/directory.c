@@ -6,7 +6,7 @@
  * witnesses know about it. */
 #include "base/hash.h"
 #include "base/log.h"
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 #include "membership/state/record.h"
 #include "services/transfers/store_files.h"
 #include "services/transfers/transfers_internal.h"

@@ -2,7 +2,7 @@
  * kind of wait is logged after a grace period and then once a minute. Stalled handoffs, a
  * refused disk and holders that cost the majority are health conditions. */
 #include "base/log.h"
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 #include "services/transfers/transfers_internal.h"
 #include <inttypes.h>
 #include <stdio.h>

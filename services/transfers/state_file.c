@@ -11,7 +11,7 @@
 #include "services/transfers/state_file.h"
 #include "base/hash.h"
 #include "base/log.h"
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 #include "core/storage/ring_tally.h"
 #include "services/transfers/state_format.h"
 #include "services/transfers/state_rows.h"

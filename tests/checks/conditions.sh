@@ -21,7 +21,7 @@ said=$(diff "$scratch/listed" "$scratch/documented") ||
 
 said=$(
     {
-        grep -rohE '\b[a-z_]+_holds\(const struct henge_node' core/health | sed 's/_holds.*//'
+        grep -rohE '\b[a-z_]+_holds\(const struct henge_node' core/health core/managed/health | sed 's/_holds.*//'
         grep -ohE '\bname(=|=~|!~)"[a-z_|]+"' packaging/prometheus/alerts.yml | cut -d'"' -f2 | tr '|' '\n'
     } | sort -u | grep -vxFf <(cut -d' ' -f1 "$scratch/listed")
 ) && fail "these have a rule or an alert, but no row in condition_list.h"

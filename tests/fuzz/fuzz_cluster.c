@@ -3,7 +3,7 @@
 #include "base/hash.h"
 #include "core/service/node_census.h"
 #include "core/service/node_topology.h"
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/meddling.h"
 

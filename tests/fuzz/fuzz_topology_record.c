@@ -1,6 +1,6 @@
 /* The input as a topology record, with a correct checksum. A record that is accepted encodes to the
  * same bytes, and its index finds the same primaries and tokens as the record itself. */
-#include "core/record/primary_table.h"
+#include "core/managed/record/primary_table.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { POINTS_MAX = 2000, MEMBERS_MAX = 64 }; /* larger rings only cost time */

@@ -1,7 +1,7 @@
 /* The input as edits to one of the test vectors, whose checksums are then corrected. A follower
  * must either keep its previous view, or load one in which every lookup works. */
 #include "base/hash.h"
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 #include "core/view_file/format.h"
 #include "henge/henge.h"
 #include "tests/fuzz/fuzz.h"

@@ -3,7 +3,7 @@
 #define TESTS_SUPPORT_SAMPLE_RECORD_H
 
 #include "base/random.h"
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 
 enum { SAMPLE_MEMBERS_MAX = 5000, SAMPLE_CLUSTER_ID = 77 };
 

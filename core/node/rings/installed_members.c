@@ -1,7 +1,7 @@
 /* core/node/rings/installed_members.c - see installed_members.h. */
 #include "core/node/rings/installed_members.h"
 #include "base/hash.h"
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 #include "ring/member_list.h"
 #include <stdlib.h>
 #include <string.h>

@@ -8,7 +8,7 @@
 #include "base/epoch.h"
 #include "core/node/views/live_status.h"
 #include "core/node/rings/shared_ring.h"
-#include "core/node/rings/view_topology.h"
+#include "core/managed/views/view_topology.h"
 #include "henge/inline.h"
 #include "membership/membership.h"
 #include "ring/endpoint_lookup.h"

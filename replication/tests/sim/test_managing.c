@@ -1,6 +1,6 @@
 /* Simulations of a managed topology with the real coordinator. I19 checks that nodes hold only
  * committed epochs. */
-#include "core/node/rings/view_topology.h"
+#include "core/managed/views/view_topology.h"
 #include "tests/sim/stage.h"
 #include "tests/support/tier.h"
 #include "tools/sim/engine/model_store.h"

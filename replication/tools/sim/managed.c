@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "core/node/own_record.h"
-#include "core/node/rings/view_topology.h"
+#include "core/managed/views/view_topology.h"
 #include "membership/rules/limits.h"
 #include "replication/lib/topology/coordinator/interface.h"
 #include "tools/sim/engine/engine.h"

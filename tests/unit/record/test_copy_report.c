@@ -1,4 +1,4 @@
-#include "core/record/copy_report.h"
+#include "core/managed/record/copy_report.h"
 #include <criterion/criterion.h>
 
 static void expect_normalized(const char *text, const char *expected) {

@@ -4,7 +4,7 @@
 #include "henge/inline.h"
 #include "henge/topology_store.h"
 #include "ring/partitions.h"
-#include "core/record/primary_table.h"
+#include "core/managed/record/primary_table.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>

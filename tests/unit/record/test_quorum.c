@@ -1,5 +1,5 @@
-/* The rules of core/record/quorum.h, and the walk that feeds them. */
-#include "core/record/range_walk.h"
+/* The rules of core/managed/record/quorum.h, and the walk that feeds them. */
+#include "core/managed/record/range_walk.h"
 #include "tests/support/sample_record.h"
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* The states of a roster entry: their transitions, and their encoding in released records. */
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 #include <criterion/criterion.h>
 #include <stdlib.h>
 #include <string.h>

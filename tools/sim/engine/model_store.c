@@ -1,7 +1,7 @@
 /* tools/sim/engine/model_store.c - see model_store.h. */
 #include "tools/sim/engine/model_store.h"
 #include "base/assert.h"
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 #include "tools/sim/engine/sim_memory.h"
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/hash.h"
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 #include "tools/sim/engine/model_store.h"
 #include "tools/sim/engine/sim_memory.h"
 #include <stdlib.h>

@@ -14,7 +14,7 @@
  * also does that while an owner is unverified, and may have lost it. */
 #include "replication/lib/replica/background/reclaim.h"
 #include "base/min_max.h"
-#include "core/record/fault_report.h"
+#include "core/managed/record/fault_report.h"
 #include "replication/lib/replica/dispatch/dispatch.h"
 
 enum { ROUND_MS = 5000, FORGETS_MAX = 4 };

@@ -10,7 +10,7 @@
  * A check needs all owners. While one is down, the entry is parked, after a rewrite if
  * an owner that is up has missed this shard's last write. */
 #include "base/min_max.h"
-#include "core/record/fault_report.h"
+#include "core/managed/record/fault_report.h"
 #include "replication/lib/replica/background/background.h"
 #include "replication/lib/replica/network/relay.h"
 #include "replication/lib/replica/recovery/missed.h"

@@ -1,7 +1,7 @@
 /* load.c - henge/load.h: sums the shards' measurements on the caller's thread. */
 #include "replication/lib/replica/load/load.h"
 #include "base/caller_struct.h"
-#include "core/record/fault_report.h"
+#include "core/managed/record/fault_report.h"
 
 void load_open(struct henge_replica *replica) {
     registry_lock();

@@ -1,7 +1,7 @@
 /* behind.c - see behind.h. */
 #include "replication/lib/replica/member/behind.h"
 #include "base/min_max.h"
-#include "core/record/fault_report.h"
+#include "core/managed/record/fault_report.h"
 #include "replication/lib/replica/recovery/missed.h"
 
 /* Every update is gossiped to all members, so only a change of the owners is sent immediately. */

@@ -1,5 +1,5 @@
 /* behind.h - advertises the owners that this member's shards have found to be behind
- * (core/record/copy_report.h). Shard 0. */
+ * (core/managed/record/copy_report.h). Shard 0. */
 #ifndef REPLICATION_LIB_REPLICA_MEMBER_BEHIND_H
 #define REPLICATION_LIB_REPLICA_MEMBER_BEHIND_H
 

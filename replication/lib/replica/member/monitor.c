@@ -4,7 +4,7 @@
 #include "base/descriptors.h"
 #include "base/min_max.h"
 #include "henge/health.h"
-#include "core/record/fault_report.h"
+#include "core/managed/record/fault_report.h"
 #include "replication/lib/replica/background/background.h"
 #include "replication/lib/replica/member/behind.h"
 #include "replication/lib/replica/member/conditions.h"

@@ -13,7 +13,7 @@
  * 16 MiB delays its other operations by a few milliseconds. */
 #include "replication/lib/replica/network/peers.h"
 #include "base/hash.h"
-#include "core/record/fault_report.h"
+#include "core/managed/record/fault_report.h"
 #include "replication/lib/topology/member/extensions.h"
 #include <stdlib.h>
 

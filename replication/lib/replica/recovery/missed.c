@@ -9,7 +9,7 @@
  * the gap that the evictions have left is open, and while settle.c keeps finding keys that the
  * owner lacks. */
 #include "replication/lib/replica/recovery/missed.h"
-#include "core/record/copy_report.h"
+#include "core/managed/record/copy_report.h"
 #include "replication/lib/replica/recovery/kept_tallies.h"
 #include "replication/lib/replica/tasks/tasks.h"
 

@@ -11,7 +11,7 @@
  * A member that is marked down may only be paused. When it resumes, it may read the waiting
  * requests before gossip delivers the epoch, and the writes that it started would end in doubt. So
  * it is sent the same question with a body of one byte, and starts none until it has the epoch. */
-#include "core/record/fault_report.h"
+#include "core/managed/record/fault_report.h"
 #include "replication/lib/replica/requests/requests.h"
 
 enum { HANDOVER_MS = 1000 };

@@ -22,7 +22,7 @@
  * measured, unless they block the shard's thread. */
 #include "base/hash.h"
 #include "base/min_max.h"
-#include "core/record/fault_report.h"
+#include "core/managed/record/fault_report.h"
 #include "replication/lib/replica/requests/requests.h"
 
 enum probe_flag {

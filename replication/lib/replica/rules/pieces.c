@@ -1,7 +1,7 @@
 /* pieces.c - see pieces.h. */
 #include "replication/lib/replica/rules/pieces.h"
 #include "base/min_max.h"
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 #include "ring/partitioned.h"
 
 static uint64_t range_last(const struct henge_ring *ring, uint64_t hash) {

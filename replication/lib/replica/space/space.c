@@ -6,8 +6,8 @@
  * lost. */
 #include "replication/lib/replica/space/space.h"
 #include "base/min_max.h"
-#include "core/record/fault_report.h"
-#include "core/record/quorum.h"
+#include "core/managed/record/fault_report.h"
+#include "core/managed/record/quorum.h"
 
 #define SCARCE_CHECK_NS NS_PER_S
 /* An engine holds a value in its log and in its files, and copies it to reorganize them. Other

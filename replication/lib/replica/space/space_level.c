@@ -1,8 +1,8 @@
 /* space_level.c - turns measurements into a level, and announces it to the shards,
  * the node and the other members. See space.h. */
 #include "base/min_max.h"
-#include "core/record/fault_report.h"
-#include "core/record/space_report.h"
+#include "core/managed/record/fault_report.h"
+#include "core/managed/record/space_report.h"
 #include "replication/lib/replica/space/space.h"
 #include "replication/lib/replica/space/space_meter.h"
 #include "replication/lib/replica/space/volumes.h"

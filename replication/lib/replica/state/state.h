@@ -97,7 +97,7 @@
 #include "base/map.h"
 #include "core/node/counters.h"
 #include "core/node/views/view.h"
-#include "core/record/copy_report.h"
+#include "core/managed/record/copy_report.h"
 #include "core/service/service.h"
 #include "henge/health.h"
 #include "henge/members.h"

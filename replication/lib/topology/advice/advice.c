@@ -6,8 +6,8 @@
  *     contact --> store --> majority --> data --> links --> missing members --> waiting
  */
 #include "replication/lib/topology/advice/advice.h"
-#include "core/record/change_phase.h"
-#include "core/record/quorum.h"
+#include "core/managed/record/change_phase.h"
+#include "core/managed/record/quorum.h"
 
 static const struct member_group nobody = {.all = 0};
 static const struct member_group gone = {.all = MEMBER_GONE};

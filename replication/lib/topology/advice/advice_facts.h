@@ -4,7 +4,7 @@
 #define REPLICATION_LIB_TOPOLOGY_ADVICE_ADVICE_FACTS_H
 
 #include "henge/topology.h"
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 #include "replication/lib/topology/coordinator/interface.h"
 
 /* What is known about a member of the roster. All but MEMBER_REMOVED apply to ring members. */

@@ -12,7 +12,7 @@
 #ifndef REPLICATION_LIB_TOPOLOGY_COORDINATOR_INTERFACE_H
 #define REPLICATION_LIB_TOPOLOGY_COORDINATOR_INTERFACE_H
 
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 #include "replication/lib/topology/coordinator/expiry_stance.h"
 #include "replication/lib/topology/coordinator/report.h"
 

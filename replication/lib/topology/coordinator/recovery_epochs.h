@@ -3,7 +3,7 @@
 #ifndef REPLICATION_LIB_TOPOLOGY_COORDINATOR_RECOVERY_EPOCHS_H
 #define REPLICATION_LIB_TOPOLOGY_COORDINATOR_RECOVERY_EPOCHS_H
 
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 
 /* A recovery skips between one and two times this many epochs, to get past those that only lost
  * members have seen. The random part separates it from an earlier recovery that was itself lost. */

@@ -1,7 +1,7 @@
 /* assessment.c - gathers the facts from which advice.c chooses the next step, and
  * measures what declaring members lost would discard. */
 #include "base/hash.h"
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include "replication/lib/topology/coordinator/recovery_epochs.h"
 #include "replication/lib/topology/member/topology_internal.h"
 

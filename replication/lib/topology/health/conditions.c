@@ -1,6 +1,6 @@
 /* conditions.c - the rules of the topology's health conditions. health.c samples
  * their inputs (health_state.h), and posts their results. */
-#include "core/health/condition_epochs.h"
+#include "core/managed/health/condition_epochs.h"
 #include "core/health/zone_balance.h"
 #include "replication/lib/topology/member/topology_internal.h"
 #include <inttypes.h>

@@ -1,9 +1,9 @@
 /* copies.h - how far each owner's copy is behind, according to the reports of all primaries
- * (core/record/copy_report.h). These functions need an entered view that has a record. */
+ * (core/managed/record/copy_report.h). These functions need an entered view that has a record. */
 #ifndef REPLICATION_LIB_TOPOLOGY_HEALTH_COPIES_H
 #define REPLICATION_LIB_TOPOLOGY_HEALTH_COPIES_H
 
-#include "core/record/copy_report.h"
+#include "core/managed/record/copy_report.h"
 #include "replication/lib/topology/member/topology_internal.h"
 
 /* Both are by fault_peer_id. */

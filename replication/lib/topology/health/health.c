@@ -1,7 +1,7 @@
 /* health.c - samples the topology's health (health_state.h), and publishes it as
  * the node's metrics and conditions. */
 #include "core/health/condition_posts.h"
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include "replication/lib/topology/health/copies.h"
 #include "replication/lib/topology/member/topology_internal.h"
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* replication/lib/topology/health/journal.c - logs new epochs, and whatever blocks progress. */
 #include "base/hash.h"
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include "replication/lib/topology/member/topology_internal.h"
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,10 +3,10 @@
  * assignment can balance. None of that changes what the member does. */
 #include "base/hash.h"
 #include "core/health/zone_balance.h"
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include "ring/partitions.h"
 #include "ring/zone_risk.h"
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 #include "replication/lib/topology/member/topology_internal.h"
 
 enum { IMBALANCE_PERMILLE_MAX = 1100 };

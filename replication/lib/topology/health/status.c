@@ -3,7 +3,7 @@
  * Holding a view between polls would delay readiness, so these work on a copy of the record. A
  * member makes the copy only when it is queried. */
 #include "base/caller_struct.h"
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include "replication/lib/mutant.h"
 #include "replication/lib/topology/member/extensions.h"
 #include "replication/lib/topology/health/copies.h"

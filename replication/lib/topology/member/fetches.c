@@ -4,8 +4,8 @@
  * There are three jobs (enum job_kind). Each is identified by the epoch that created it, and loses
  * its progress when that changes.
  *
- * A fetch reads enough sources to overlap every write quorum (core/record/quorum.h). A member that
- * is catching up counts as one of those itself.
+ * A fetch reads enough sources to overlap every write quorum (core/managed/record/quorum.h). A
+ * member that is catching up counts as one of those itself.
  *
  * Only fetches_max fetches are open at a time. One that waits for dead sources would keep its place
  * forever, so it is started last and yields to any fetch that can make progress. */

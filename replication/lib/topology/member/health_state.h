@@ -4,9 +4,9 @@
 #ifndef REPLICATION_LIB_TOPOLOGY_MEMBER_HEALTH_STATE_H
 #define REPLICATION_LIB_TOPOLOGY_MEMBER_HEALTH_STATE_H
 
-#include "core/health/condition_text.h"
+#include "core/diagnostics/condition_text.h"
 #include "core/diagnostics/condition_list.h"
-#include "core/record/copy_report.h"
+#include "core/managed/record/copy_report.h"
 #include "replication/lib/topology/member/outage.h"
 #include "replication/lib/topology/coordinator/interface.h"
 

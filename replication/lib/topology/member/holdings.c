@@ -2,7 +2,7 @@
  *
  * A range that it does not own moves from `stored` to `expiring` once no thread can still admit a
  * write there, and to `deletable` keep_ms later. Owning it again takes it out of both. */
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include "ring/partitioned.h"
 #include "replication/lib/topology/member/topology_internal.h"
 

@@ -7,7 +7,7 @@
  *     u64      disk ID
  *     u64      recorded run
  *     32 u64   the latest runs
- *     u32      size, then the record (core/record/topology_record.h)
+ *     u32      size, then the record (core/managed/record/topology_record.h)
  *     u64      XXH3 (64 bits, seed 0) of all preceding bytes */
 #include "replication/lib/topology/member/member_file.h"
 #include "base/bytes.h"

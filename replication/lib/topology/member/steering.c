@@ -7,7 +7,7 @@
 #include "core/service/node_hints.h"
 #include "core/events/subscriptions.h"
 #include "io/transport/descriptor_set.h"
-#include "core/record/space_report.h"
+#include "core/managed/record/space_report.h"
 #include "replication/lib/topology/member/topology_internal.h"
 #include <errno.h>
 #include <stdio.h>

@@ -7,8 +7,8 @@
 #define REPLICATION_TESTS_UNIT_COORDINATOR_WORLD_H
 
 #include "base/random.h"
-#include "core/record/fault_report.h"
-#include "core/record/space_report.h"
+#include "core/managed/record/fault_report.h"
+#include "core/managed/record/space_report.h"
 #include "replication/lib/simulation/store.h"
 #include "replication/lib/topology/coordinator/interface.h"
 #include <criterion/criterion.h>

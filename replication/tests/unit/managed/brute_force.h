@@ -1,6 +1,6 @@
 /* replication/tests/unit/managed/brute_force.h - what a random cluster can serve, computed without
- * core/record/quorum.h and core/record/range_walk.h. Sets of members have the bit 1 << roster
- * index. */
+ * core/managed/record/quorum.h and core/managed/record/range_walk.h. Sets of members have the bit 1
+ * << roster index. */
 #ifndef REPLICATION_TESTS_UNIT_MANAGED_BRUTE_FORCE_H
 #define REPLICATION_TESTS_UNIT_MANAGED_BRUTE_FORCE_H
 

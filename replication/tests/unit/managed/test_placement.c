@@ -2,7 +2,7 @@
  * owners. */
 #include "replication/lib/topology/coordinator/report.h"
 #include "replication/lib/topology/member/member_file.h"
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 #include "replication/tests/unit/managed/fleet.h"
 #include <criterion/criterion.h>
 #include <stdio.h>

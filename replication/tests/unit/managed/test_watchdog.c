@@ -1,6 +1,6 @@
 /* replication/tests/unit/managed/test_watchdog.c - what a member concludes from the evidence of its
  * data path. The data oracle covers the failover. */
-#include "core/health/condition_faults.h"
+#include "core/managed/health/condition_faults.h"
 #include "core/runtime/runtime_internal.h"
 #include "services/messenger/links.h"
 #include "services/messenger/messenger_internal.h"

@@ -1,7 +1,7 @@
 /* replication/lib/topology/coordinator/changes/next_ring.c - edits the next ring. The current ring
  * never changes here: a member's tokens and zone are rewritten only while it owns nothing. */
 #include "replication/lib/topology/coordinator/changes/next_ring.h"
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include "replication/lib/topology/coordinator/draft/assignment.h"
 #include <string.h>
 

@@ -5,7 +5,7 @@
  * of publication, so amending or aborting a change discards all progress. With partitions, steps.c
  * therefore takes a change through these stages in small parts. */
 #include "replication/lib/topology/coordinator/changes/stages.h"
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include "replication/lib/mutant.h"
 #include "replication/lib/topology/coordinator/changes/next_ring.h"
 #include "replication/lib/topology/coordinator/changes/step_choice.h"

@@ -1,6 +1,6 @@
 /* replication/lib/topology/coordinator/changes/step_rows.c - see step_rows.h. */
 #include "replication/lib/topology/coordinator/changes/step_rows.h"
-#include "core/record/quorum.h"
+#include "core/managed/record/quorum.h"
 #include "ring/partitions.h"
 #include "replication/lib/topology/coordinator/changes/switching.h"
 #include "replication/lib/topology/coordinator/checks/disk_space.h"

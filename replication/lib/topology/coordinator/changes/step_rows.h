@@ -5,7 +5,7 @@
 #ifndef REPLICATION_LIB_TOPOLOGY_COORDINATOR_CHANGES_STEP_ROWS_H
 #define REPLICATION_LIB_TOPOLOGY_COORDINATOR_CHANGES_STEP_ROWS_H
 
-#include "core/record/quorum.h"
+#include "core/managed/record/quorum.h"
 #include "replication/lib/topology/coordinator/draft/draft.h"
 #include "replication/lib/topology/coordinator/rings/table_rows.h"
 

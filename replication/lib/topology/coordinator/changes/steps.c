@@ -15,8 +15,8 @@
  * Should it coordinate before that, it ignores a pause, and completes any drain but ends a join
  * early, even in an abort. The next change then evens out the load. */
 #include "replication/lib/topology/coordinator/changes/steps.h"
-#include "core/record/change_phase.h"
-#include "core/record/quorum.h"
+#include "core/managed/record/change_phase.h"
+#include "core/managed/record/quorum.h"
 #include "replication/lib/mutant.h"
 #include "replication/lib/topology/coordinator/changes/step_choice.h"
 #include "replication/lib/topology/coordinator/changes/switching.h"

@@ -1,7 +1,7 @@
 /* replication/lib/topology/coordinator/changes/switching.c - what ends a change or one of its
  * steps: the arrival of its receivers, and the switch of its members to their next weights. */
 #include "replication/lib/topology/coordinator/changes/switching.h"
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include "replication/lib/mutant.h"
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* replication/lib/topology/coordinator/changes/withdrawal.c - see withdrawal.h. */
 #include "replication/lib/topology/coordinator/changes/withdrawal.h"
-#include "core/record/quorum.h"
+#include "core/managed/record/quorum.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

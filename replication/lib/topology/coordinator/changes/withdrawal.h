@@ -6,7 +6,7 @@
 #ifndef REPLICATION_LIB_TOPOLOGY_COORDINATOR_CHANGES_WITHDRAWAL_H
 #define REPLICATION_LIB_TOPOLOGY_COORDINATOR_CHANGES_WITHDRAWAL_H
 
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 #include "henge/topology.h"
 
 /* All zero if the request has nothing to wait for. */

@@ -1,9 +1,9 @@
 /* replication/lib/topology/coordinator/checks/quorums.c - checks what a draft would cost individual
- * ranges, according to core/record/quorum.h. */
+ * ranges, according to core/managed/record/quorum.h. */
 #include "replication/lib/topology/coordinator/checks/quorums.h"
 #include "base/hash.h"
-#include "core/record/quorum.h"
-#include "core/record/range_walk.h"
+#include "core/managed/record/quorum.h"
+#include "core/managed/record/range_walk.h"
 #include "replication/lib/topology/coordinator/checks/step_support.h"
 #include "replication/lib/topology/coordinator/draft/assignment.h"
 #include "replication/lib/topology/coordinator/rings/ring_pair.h"

@@ -3,7 +3,7 @@
 #ifndef REPLICATION_LIB_TOPOLOGY_COORDINATOR_CHECKS_QUORUMS_H
 #define REPLICATION_LIB_TOPOLOGY_COORDINATOR_CHECKS_QUORUMS_H
 
-#include "core/record/quorum.h"
+#include "core/managed/record/quorum.h"
 #include "replication/lib/topology/coordinator/draft/draft.h"
 
 /* Returns HENGE_BUSY, with a reason, if the next ring costs keys their quorum. May also return

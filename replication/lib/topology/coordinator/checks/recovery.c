@@ -4,7 +4,7 @@
  * If a whole cluster is started from backups without an import, all but the latest count as empty.
  * Recording that would leave only one way forward: to declare complete backups lost. */
 #include "replication/lib/topology/coordinator/checks/recovery.h"
-#include "core/record/quorum.h"
+#include "core/managed/record/quorum.h"
 #include "ring/ring.h"
 
 static bool is_rolled_back(const struct draft *draft, const struct topology_member *member) {

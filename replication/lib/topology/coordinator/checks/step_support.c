@@ -1,7 +1,7 @@
 /* replication/lib/topology/coordinator/checks/step_support.c - decides whether a change can run in
  * steps. */
 #include "replication/lib/topology/coordinator/checks/step_support.h"
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include "replication/lib/topology/coordinator/draft/limits.h"
 
 /* An owner that is down may only be rebooting, and would return in the middle of the change. */

@@ -3,7 +3,7 @@
  * of members that stay down. */
 #include "replication/lib/topology/coordinator/decisions/automatic_changes.h"
 #include "base/clock.h"
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include "replication/lib/topology/coordinator/changes/next_ring.h"
 #include "replication/lib/topology/coordinator/changes/stages.h"
 #include "replication/lib/topology/coordinator/changes/step_choice.h"

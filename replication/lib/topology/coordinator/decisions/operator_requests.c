@@ -1,7 +1,7 @@
 /* replication/lib/topology/coordinator/decisions/operator_requests.c - validates, queues and plans
  * the changes that an operator asks for. */
 #include "replication/lib/topology/coordinator/decisions/operator_requests.h"
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include "replication/lib/topology/coordinator/changes/next_ring.h"
 #include "replication/lib/topology/coordinator/changes/stages.h"
 #include "replication/lib/topology/coordinator/checks/disk_space.h"

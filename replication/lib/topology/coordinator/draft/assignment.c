@@ -1,7 +1,7 @@
 /* replication/lib/topology/coordinator/draft/assignment.c - see assignment.h. */
 #include "replication/lib/topology/coordinator/draft/assignment.h"
 #include "base/hash.h"
-#include "core/record/space_report.h"
+#include "core/managed/record/space_report.h"
 #include "ring/partitions.h"
 #include "replication/lib/topology/coordinator/draft/space_estimate.h"
 #include "replication/lib/topology/coordinator/rings/table_rows.h"

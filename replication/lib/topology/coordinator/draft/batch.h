@@ -3,7 +3,7 @@
 #ifndef REPLICATION_LIB_TOPOLOGY_COORDINATOR_DRAFT_BATCH_H
 #define REPLICATION_LIB_TOPOLOGY_COORDINATOR_DRAFT_BATCH_H
 
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 #include "henge/topology.h"
 #include <string.h>
 

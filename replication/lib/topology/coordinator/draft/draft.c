@@ -2,7 +2,7 @@
 #include "replication/lib/topology/coordinator/draft/draft.h"
 #include "base/assert.h"
 #include "base/clock.h"
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>

@@ -6,7 +6,7 @@
 #ifndef REPLICATION_LIB_TOPOLOGY_COORDINATOR_DRAFT_DRAFT_H
 #define REPLICATION_LIB_TOPOLOGY_COORDINATOR_DRAFT_DRAFT_H
 
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include "replication/lib/topology/coordinator/rings/planned_tables.h"
 #include "replication/lib/topology/coordinator/watches/watches.h"
 

@@ -5,8 +5,8 @@
  * restarts. Otherwise it changes only on a recovery, and when the record's table of 16,384 fences
  * overflows. */
 #include "replication/lib/topology/coordinator/draft/fences.h"
-#include "core/record/change_phase.h"
-#include "core/record/range_walk.h"
+#include "core/managed/record/change_phase.h"
+#include "core/managed/record/range_walk.h"
 #include "replication/lib/mutant.h"
 #include "replication/lib/topology/coordinator/rings/ring_pair.h"
 #include <stdlib.h>

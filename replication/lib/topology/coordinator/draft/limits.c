@@ -10,7 +10,7 @@
  *   for each one that it moves. With thousands of members, a change that moves most partitions can
  *   be refused as too large, and so can a conversion. */
 #include "replication/lib/topology/coordinator/draft/limits.h"
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include "replication/lib/topology/coordinator/draft/assignment.h"
 #include <inttypes.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* replication/lib/topology/coordinator/draft/space_estimate.c - see space_estimate.h. */
 #include "replication/lib/topology/coordinator/draft/space_estimate.h"
-#include "core/record/space_report.h"
+#include "core/managed/record/space_report.h"
 #include "replication/lib/topology/coordinator/rings/table_rows.h"
 
 static bool report_of(const struct draft *draft, const struct topology_member *member,

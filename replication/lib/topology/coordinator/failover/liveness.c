@@ -7,7 +7,7 @@
  * evidence. */
 #include "replication/lib/topology/coordinator/failover/liveness.h"
 #include "base/clock.h"
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include "replication/lib/mutant.h"
 #include "replication/lib/topology/coordinator/failover/set_aside.h"
 #include <string.h>

@@ -14,7 +14,7 @@
 #include "replication/lib/topology/coordinator/gossip/blame.h"
 #include "base/hash.h"
 #include "base/map.h"
-#include "core/record/zone_links.h"
+#include "core/managed/record/zone_links.h"
 
 /* A member that hangs fails on all links, which says nothing about the other ends. */
 static bool has_links(const struct peer *peer) {

@@ -1,6 +1,6 @@
 /* replication/lib/topology/coordinator/gossip/election.c - elects coordinators by name. */
 #include "replication/lib/topology/coordinator/gossip/election.h"
-#include "core/record/quorum.h"
+#include "core/managed/record/quorum.h"
 #include <string.h>
 
 /* A coordinator runs on its application's thread and syncs each epoch to disk, so it hangs if

@@ -3,7 +3,7 @@
 #ifndef REPLICATION_LIB_TOPOLOGY_COORDINATOR_GOSSIP_SURVEY_H
 #define REPLICATION_LIB_TOPOLOGY_COORDINATOR_GOSSIP_SURVEY_H
 
-#include "core/record/fault_report.h"
+#include "core/managed/record/fault_report.h"
 #include "replication/lib/topology/coordinator/interface.h"
 
 /* The fault attributed to a live member, in order of severity. See blame.h. */

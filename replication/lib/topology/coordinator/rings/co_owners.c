@@ -1,7 +1,7 @@
 /* replication/lib/topology/coordinator/rings/co_owners.c - see co_owners.h. */
 #include "replication/lib/topology/coordinator/rings/co_owners.h"
 #include "base/hash.h"
-#include "core/record/range_walk.h"
+#include "core/managed/record/range_walk.h"
 
 static void release_array(struct memory *memory, void *array, size_t count, size_t size) {
     memory_release(memory, array, count * size, HENGE_MEMORY_RING);

@@ -7,7 +7,7 @@
 #ifndef REPLICATION_LIB_TOPOLOGY_COORDINATOR_RINGS_CO_OWNERS_H
 #define REPLICATION_LIB_TOPOLOGY_COORDINATOR_RINGS_CO_OWNERS_H
 
-#include "core/record/quorum.h"
+#include "core/managed/record/quorum.h"
 #include "replication/lib/topology/coordinator/gossip/survey.h"
 
 /* Start with zeros. */

@@ -3,7 +3,7 @@
 #ifndef REPLICATION_LIB_TOPOLOGY_COORDINATOR_RINGS_PLANNED_TABLES_H
 #define REPLICATION_LIB_TOPOLOGY_COORDINATOR_RINGS_PLANNED_TABLES_H
 
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 
 struct planned_table {
     struct planned_table *older;

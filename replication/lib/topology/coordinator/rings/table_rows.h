@@ -3,7 +3,7 @@
 #ifndef REPLICATION_LIB_TOPOLOGY_COORDINATOR_RINGS_TABLE_ROWS_H
 #define REPLICATION_LIB_TOPOLOGY_COORDINATOR_RINGS_TABLE_ROWS_H
 
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 #include <string.h>
 
 /* Returns the row that covers a partition of a table with `partitions` rows, or more. */

@@ -24,7 +24,7 @@
 #include "replication/lib/topology/coordinator/store/census.h"
 #include "base/clock.h"
 #include "base/hash.h"
-#include "core/record/quorum.h"
+#include "core/managed/record/quorum.h"
 #include "replication/lib/mutant.h"
 #include "replication/lib/topology/coordinator/gossip/election.h"
 #include <string.h>

@@ -2,7 +2,7 @@
  * gainers. */
 #include "replication/lib/topology/coordinator/watches/watches.h"
 #include "base/clock.h"
-#include "core/record/change_phase.h"
+#include "core/managed/record/change_phase.h"
 #include "replication/lib/topology/coordinator/rings/ring_pair.h"
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* replication/tests/oracle/data/managed/store.c - see store.h. */
 #include "replication/tests/oracle/data/managed/store.h"
 #include "base/clock.h"
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 #include "services/simulation/array.h"
 #include "replication/lib/simulation/store.h"
 #include "tests/oracle/data/tally.h"

@@ -1,6 +1,6 @@
 /* Pieces and lanes must cover the hashes exactly once. */
 #include "replication/lib/replica/rules/pieces.h"
-#include "core/record/topology_record.h"
+#include "core/managed/record/topology_record.h"
 #include <criterion/criterion.h>
 
 enum { VNODES = 8 };
