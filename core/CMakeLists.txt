@@ -32,7 +32,7 @@ henge_room(runtime
         view_file/disk.c view_file/extension.c view_file/follower.c view_file/format.c view_file/image.c
         view_file/section.c view_file/snapshot.c view_file/takeover.c view_file/writer.c
         queues/control.c queues/inbox.c queues/role_queues.c
-        admission/io_admission.c
+        replay/replay_guard.c
         evidence/evidence.c evidence/link_table.c
         diagnostics/address_watch.c diagnostics/node_log.c
         discovery/resolve.c discovery/seed_query.c discovery/seed_source.c discovery/seed_srv.c

@@ -7,7 +7,7 @@
 #include "core/config/config.h"
 #include "core/node/gossip_node.h"
 #include "core/node/views/view_set.h"
-#include "core/admission/io_admission.h"
+#include "core/replay/replay_guard.h"
 #include "core/queues/role_queues.h"
 #include "henge/runtime.h"
 #include "henge/topology_store.h"

@@ -81,7 +81,7 @@ void role_loop_return(struct role_loop *loop, struct buffer *buffer);
 void role_loop_receive(struct role_loop *loop, const struct buffer *buffer,
                        struct packet_source *source_out);
 
-/* Echoes the packet being handled to its sender: see core/admission/io_admission.h. */
+/* Echoes the packet being handled to its sender: see core/replay/replay_guard.h. */
 void role_loop_send_back(struct role_loop *loop);
 
 /* Sets a node's timer. With several nodes, it may fire slightly late (coalesced_deadline). A node

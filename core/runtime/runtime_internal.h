@@ -20,7 +20,7 @@
 #include "core/diagnostics/durations.h"
 #include "core/evidence/fault_state.h"
 #include "core/queues/inbox.h"
-#include "core/admission/io_admission.h"
+#include "core/replay/replay_guard.h"
 #include "core/runtime/service_env.h"
 #include "core/storage/node_files.h"
 #include "core/diagnostics/node_log.h"

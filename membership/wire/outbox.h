@@ -17,7 +17,7 @@ enum channel {
     CHANNEL_GOSSIP = 1,
     CHANNEL_DETECTOR = 2,
     CHANNEL_MESSENGER = 3, /* handshakes only: services/messenger/message.h */
-    CHANNEL_CHALLENGE = 4  /* core/admission/io_admission.h */
+    CHANNEL_CHALLENGE = 4  /* core/replay/replay_guard.h */
 };
 
 enum { DETECTOR_STREAM_PAYLOADS_MAX = 16 };

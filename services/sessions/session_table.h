@@ -14,7 +14,7 @@
 #define SERVICES_SESSIONS_SESSION_TABLE_H
 
 #include "base/clock.h"
-#include "services/sessions/owners.h"
+#include "services/sessions/owner_table.h"
 #include "henge/sessions.h"
 
 enum {

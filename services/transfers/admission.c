@@ -4,7 +4,7 @@
  * It takes a majority to admit the disk, and to confirm each range of its claim. One witness that
  * is certain is enough to deny either. */
 #include "base/min_max.h"
-#include "services/transfers/ballot.h"
+#include "services/transfers/vote_tally.h"
 #include "services/transfers/outgoing.h"
 
 #define ASK_NS (250 * NS_PER_MS)

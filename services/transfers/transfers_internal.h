@@ -41,7 +41,7 @@
  *     standby.c        lets a founder ignore the rings while tokens are being chosen
  *     inquiries.c      finds the sources of missing ranges
  *     fetches.c        FETCH and CANCELLED events, and arrivals
- *     ballot.c         counts what the witnesses say about this member's disk
+ *     vote_tally.c     counts what the witnesses say about this member's disk
  *     coverage.c       whether the rules for quorum writes apply to that disk
  *     admission.c      whether this member's disk may be used, and is still complete
  *     retirement.c     when a removed member stops being a holder

@@ -37,7 +37,7 @@ refused io/planted.c '#  include "membership/wire/outbox.h"' "io must not includ
 refused base/planted.c '#include "ring/ring.h"' "base must not include ring"
 refused base/planted.c '#include "tests/support/planted.h"' "include lines start at the root"
 refused io/planted.c '#include "core/queues/control.h"' "io must not include runtime"
-refused core/runtime/planted.c '#include "services/sessions/owners.h"' "runtime must not include sessions"
+refused core/runtime/planted.c '#include "services/sessions/owner_table.h"' "runtime must not include sessions"
 refused tools/planted.c '#include "base/bytes.h"' "program must not include base"
 refused replication/servers/kv/planted.c '#include "ring/ring.h"' "server must not include ring"
 refused examples/planted.c '#include "ring/ring.h"' "example must not include ring"

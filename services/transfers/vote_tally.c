@@ -1,5 +1,5 @@
-/* services/transfers/ballot.c - see ballot.h. */
-#include "services/transfers/ballot.h"
+/* services/transfers/vote_tally.c - see vote_tally.h. */
+#include "services/transfers/vote_tally.h"
 
 #define STEADY_NS (1 * NS_PER_S)
 

@@ -1,5 +1,5 @@
-/* services/sessions/owners.c - see owners.h. */
-#include "services/sessions/owners.h"
+/* services/sessions/owner_table.c - see owner_table.h. */
+#include "services/sessions/owner_table.h"
 #include "henge/ring.h"
 
 #define ALL_BYTES (HENGE_NO_SLOT * sizeof(struct owner))

@@ -1,12 +1,12 @@
-/* services/sessions/owners.h - the members that can own sessions, by slot, as of the last scan of a
- * view. A sans-I/O state machine, owned by a struct session_table and used on its thread.
+/* services/sessions/owner_table.h - the members that can own sessions, by slot, as of the last scan
+ * of a view. A sans-I/O state machine, owned by a struct session_table and used on its thread.
  *
  * A member is calm once it has been in the ring for some time without interruption. Members found
  * by the first scan are calm immediately. A member that appears later waits for calm_ms. The wait
  * doubles each time it returns, up to 16 times calm_ms, and is reset if a return comes more than 20
  * such waits after the previous one. */
-#ifndef SERVICES_SESSIONS_OWNERS_H
-#define SERVICES_SESSIONS_OWNERS_H
+#ifndef SERVICES_SESSIONS_OWNER_TABLE_H
+#define SERVICES_SESSIONS_OWNER_TABLE_H
 
 #include "base/memory.h"
 #include "henge/members.h"

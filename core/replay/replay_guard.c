@@ -1,5 +1,5 @@
-/* core/admission/io_admission.c - see io_admission.h. */
-#include "core/admission/io_admission.h"
+/* core/replay/replay_guard.c - see replay_guard.h. */
+#include "core/replay/replay_guard.h"
 #include "membership/wire/message.h"
 #include "membership/wire/outbox.h"
 

@@ -1,4 +1,4 @@
-/* membership/state/record_store.c - interns records, so that equal encodings share one object.
+/* membership/state/record_pool.c - interns records, so that equal encodings share one object.
  *
  * The records with the same name are chained, and compared bytewise. A chain has more than one
  * entry only while tables or views retain older records. */

@@ -1,8 +1,8 @@
-/* services/transfers/ballot.h - counts what the witnesses have said in the current check of this
- * store's disk (disk.h). The *voters* are the members of the current ring. Any set of votes that is
- * carried includes a witness of every ring under which writes were acknowledged. */
-#ifndef SERVICES_TRANSFERS_BALLOT_H
-#define SERVICES_TRANSFERS_BALLOT_H
+/* services/transfers/vote_tally.h - counts what the witnesses have said in the current check of
+ * this store's disk (disk.h). The *voters* are the members of the current ring. Any set of votes
+ * that is carried includes a witness of every ring under which writes were acknowledged. */
+#ifndef SERVICES_TRANSFERS_VOTE_TALLY_H
+#define SERVICES_TRANSFERS_VOTE_TALLY_H
 
 #include "membership/rules/majority.h"
 #include "services/transfers/transfers_internal.h"

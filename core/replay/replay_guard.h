@@ -1,4 +1,4 @@
-/* core/admission/io_admission.h - replay protection: which authentic packets a node accepts, and
+/* core/replay/replay_guard.h - replay protection: which authentic packets a node accepts, and
  * how its own packets name their receivers. I/O thread only. docs/internals/protocol.md specifies
  * the format.
  *
@@ -13,8 +13,8 @@
  *          |-- JOIN, unaddressed, counter c ----->|
  *          |<- the same bytes and c, from run r --|    c is less than 2 s old, so:
  *          |-- JOIN, for run r ------------------>|    accepted */
-#ifndef CORE_ADMISSION_IO_ADMISSION_H
-#define CORE_ADMISSION_IO_ADMISSION_H
+#ifndef CORE_REPLAY_REPLAY_GUARD_H
+#define CORE_REPLAY_REPLAY_GUARD_H
 
 #include "io/transport/buffers.h"
 #include "io/crypto/replay_window.h"
