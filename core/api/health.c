@@ -12,19 +12,19 @@ enum henge_status henge_node_set_health(struct henge_node *node, enum henge_heal
     if ((unsigned)health > HENGE_FAILING) {
         return HENGE_INVALID;
     }
-    struct control control = {.kind = CONTROL_SET_HEALTH, .number = (uint32_t)health};
+    struct control control = {.kind = CONTROL_SET_HEALTH, .set_health = {.health = health}};
     return node_call(node, &control);
 }
 
 enum henge_status henge_node_set_serving(struct henge_node *node, bool is_serving) {
-    struct control control = {.kind = CONTROL_SET_SERVING, .number = is_serving};
+    struct control control = {.kind = CONTROL_SET_SERVING, .is_serving = is_serving};
     return node_call(node, &control);
 }
 
 enum henge_status henge_node_report_check(struct henge_node *node, bool has_passed,
                                           unsigned ttl_ms) {
-    struct control control = {
-        .kind = CONTROL_REPORT_CHECK, .has_passed = has_passed, .number = ttl_ms};
+    struct control control = {.kind = CONTROL_REPORT_CHECK,
+                              .report_check = {.has_passed = has_passed, .ttl_ms = ttl_ms}};
     return node_call(node, &control);
 }
 

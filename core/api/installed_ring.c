@@ -32,24 +32,24 @@ static enum henge_status install(struct henge_node *node, uint64_t version,
                                  const struct henge_ring_member *members, size_t count,
                                  char *reason, size_t capacity) {
     struct memory *memory = &node->runtime->memory;
-    struct control control = {.kind = CONTROL_INSTALL_RING, .ring_version = version};
+    struct control control = {.kind = CONTROL_INSTALL_RING, .install_ring = {.version = version}};
     uint8_t *bytes = NULL;
-    enum henge_status status =
-        member_list_write(memory, members, count, &bytes, &control.ring_size, reason, capacity);
+    enum henge_status status = member_list_write(memory, members, count, &bytes,
+                                                 &control.install_ring.size, reason, capacity);
     if (status != HENGE_OK) {
         return status;
     }
-    control.ring_bytes = bytes;
+    control.install_ring.bytes = bytes;
     status = node_control(node, &control);
-    memory_release(memory, bytes, control.ring_size, HENGE_MEMORY_RING);
-    if (status != HENGE_OK && control.is_managed) {
+    memory_release(memory, bytes, control.install_ring.size, HENGE_MEMORY_RING);
+    if (status != HENGE_OK && control.install_ring.is_managed) {
         snprintf(reason, capacity,
                  "cannot install a ring: the cluster has a managed topology; change it with "
                  "henge_topology_change or 'henge topology'");
         return status;
     }
     if (status != HENGE_OK) {
-        explain(status, version, control.ring_version, reason, capacity);
+        explain(status, version, control.install_ring.version, reason, capacity);
         return status;
     }
     (void)maintenance_write(node); /* write failures are logged */

@@ -9,7 +9,7 @@
 #include <string.h>
 
 enum henge_status henge_node_leave(struct henge_node *node, unsigned timeout_ms) {
-    struct control control = {.kind = CONTROL_LEAVE, .only_begins = timeout_ms == 0};
+    struct control control = {.kind = CONTROL_LEAVE, .leave = {.only_begins = timeout_ms == 0}};
     if (!node_enter(node)) {
         return HENGE_STOPPED;
     }
@@ -39,7 +39,7 @@ enum henge_status henge_node_set_metadata(struct henge_node *node, const char *k
     if (value != NULL && strlen(value) > HENGE_METADATA_BYTES) {
         return HENGE_FULL;
     }
-    struct control control = {.kind = CONTROL_SET_PAIR, .key = key, .value = value};
+    struct control control = {.kind = CONTROL_SET_PAIR, .set_pair = {.key = key, .value = value}};
     return node_call(node, &control);
 }
 
@@ -47,7 +47,7 @@ enum henge_status henge_node_set_weight(struct henge_node *node, unsigned weight
     if (weight > 100) {
         return HENGE_INVALID;
     }
-    struct control control = {.kind = CONTROL_SET_WEIGHT, .number = weight};
+    struct control control = {.kind = CONTROL_SET_WEIGHT, .weight = (uint16_t)weight};
     if (!node_enter(node)) {
         return HENGE_STOPPED;
     }
@@ -65,7 +65,7 @@ enum henge_status henge_node_set_ring_state(struct henge_node *node, enum henge_
     if ((uint32_t)state > HENGE_RING_DRAINING) {
         return HENGE_INVALID;
     }
-    struct control control = {.kind = CONTROL_SET_RING_STATE, .number = (uint32_t)state};
+    struct control control = {.kind = CONTROL_SET_RING_STATE, .ring_state = state};
     return node_call(node, &control);
 }
 
@@ -100,8 +100,8 @@ enum henge_status henge_node_join_report(struct henge_node *node, char *text_out
         node_exit(node);
         return HENGE_OK;
     }
-    struct control control = {
-        .kind = CONTROL_JOIN_REPORT, .text_out = text_out, .text_bytes = text_bytes};
+    struct control control = {.kind = CONTROL_JOIN_REPORT,
+                              .join_report = {.text_out = text_out, .text_bytes = text_bytes}};
     return node_call(node, &control);
 }
 
@@ -110,7 +110,7 @@ enum henge_status henge_node_evict(struct henge_node *node, const char *name) {
     if (name == NULL || strlen(name) >= HENGE_NAME_BYTES) {
         return HENGE_INVALID;
     }
-    struct control control = {.kind = CONTROL_EVICT, .key = name};
+    struct control control = {.kind = CONTROL_EVICT, .member_name = name};
     return node_call(node, &control);
 }
 

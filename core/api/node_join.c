@@ -49,11 +49,11 @@ static enum henge_status ask(struct henge_node *node, const struct join_call *ca
     struct control control = {
         .kind = CONTROL_JOIN,
         .deadline_ns = runtime_now_ns(node->runtime) + min_of(left_ns, JOIN_TRY_NS),
-        .seeds = addresses,
-        .seeds_count = count,
-        .only_begins = call->only_begins,
-        .has_other_seeds = call->has_other_seeds,
-        .leaves = call->leaves,
+        .join = {.seeds = addresses,
+                 .seeds_count = count,
+                 .only_begins = call->only_begins,
+                 .has_other_seeds = call->has_other_seeds,
+                 .leaves = call->leaves},
     };
     return node_control(node, &control);
 }

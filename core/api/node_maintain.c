@@ -68,7 +68,7 @@ static uint64_t maintain_all(struct henge_runtime *runtime) {
  * is dropped if the runtime has stopped. */
 static void log_on_hooked_thread(void *context, enum henge_log_level level, const char *line) {
     struct henge_runtime *runtime = context;
-    struct control control = {.kind = CONTROL_LOG, .number = level, .value = line};
+    struct control control = {.kind = CONTROL_LOG, .log = {.level = level, .line = line}};
     if (is_unhooked_thread) {
         (void)control_run(&runtime->controls, &control);
     } else {

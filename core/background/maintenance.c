@@ -115,7 +115,8 @@ void maintenance_collect(struct henge_node *node, struct node_facts *facts) {
 static enum henge_status ask(struct henge_node *node, const struct henge_address *seeds,
                              size_t seeds_count, struct node_facts *facts_out) {
     struct control control = {
-        .kind = CONTROL_MAINTAIN, .seeds = seeds, .seeds_count = seeds_count, .facts = facts_out};
+        .kind = CONTROL_MAINTAIN,
+        .maintain = {.seeds = seeds, .seeds_count = seeds_count, .facts_out = facts_out}};
     return node_control(node, &control);
 }
 

@@ -9,6 +9,7 @@
 #ifndef CORE_QUEUES_CONTROL_H
 #define CORE_QUEUES_CONTROL_H
 
+#include "henge/health.h"
 #include "henge/node.h"
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -55,7 +56,7 @@ enum control_kind {
     CONTROL_KEYS,
     CONTROL_CENSUS, /* node_census.h */
     CONTROL_CONDITIONS,
-    CONTROL_LOG, /* `value`, at the level `number`; it has no node */
+    CONTROL_LOG,
 };
 
 enum { CONTROL_KEY_BYTES = 256 };
@@ -64,44 +65,80 @@ enum { CONTROL_KEY_BYTES = 256 };
  * completion. */
 struct control {
     enum control_kind kind;
+    struct henge_node *node; /* NULL for LOG */
     /* JOIN, LEAVE, PREPARE_RESTART, DETACH, KEYS and AWAIT_READERS complete by this time. */
     uint64_t deadline_ns;
-    const struct henge_address *seeds;
-    size_t seeds_count;
-    bool only_begins;     /* JOIN, LEAVE: the caller does not wait for the result */
-    bool has_other_seeds; /* JOIN: the caller has passed its own seeds */
-    uint32_t leaves;      /* JOIN: node->leaves when henge_node_join was called */
-    const char *key, *value;
-    uint64_t view_number;
-    /* INSTALL_RING: on completion, the version of the ring that is installed. */
-    uint64_t ring_version;
-    const uint8_t *ring_bytes;
-    size_t ring_size;
-    bool is_managed;  /* INSTALL_RING: set if the node follows a managed topology */
-    bool is_restored; /* ADOPT_TOPOLOGY: the record has come from data_dir */
-    bool is_storage;  /* SET_HEALTH: of a replica's storage, rather than the application's report */
-    bool has_passed;  /* REPORT_CHECK, whose `number` is the TTL in milliseconds */
-    uint32_t number;  /* the weight, enum henge_ring_state or henge_health */
-    struct store_call *store;
-    struct topology_link_call *link;
-    struct node_census *census; /* the one to start; NULL ends the current one */
-    const struct conditions_call *conditions;
-    struct henge_events *events;
-    struct broadcast_subscriber *subscriber;
-    const struct henge_config *config; /* RECONFIGURE */
-    const void *payload;               /* BROADCAST, ADOPT_TOPOLOGY */
-    size_t payload_bytes;
-    struct node_facts *facts;
-    struct key_round *round; /* KEYS */
-    char *text_out;          /* JOIN_REPORT */
-    size_t text_bytes;
 
-    struct henge_node *node;
+    /* The arguments, selected by `kind`. ATTACH, DETACH, PREPARE_RESTART and READ have none. */
+    union {
+        struct {
+            const struct henge_address *seeds;
+            size_t seeds_count;
+            uint32_t leaves;      /* node->leaves when henge_node_join was called */
+            bool only_begins;     /* the caller does not wait for the result */
+            bool has_other_seeds; /* the caller has passed its own seeds */
+            bool has_joined;      /* set once it only waits for the view that shows the result */
+        } join;
+        struct {
+            bool only_begins; /* as for a join */
+        } leave;
+        struct {
+            const char *key, *value;
+        } set_pair;
+        struct {
+            enum henge_health health;
+            bool is_storage; /* of a replica's storage, rather than the application's report */
+        } set_health;
+        struct {
+            bool has_passed;
+            uint32_t ttl_ms;
+        } report_check;
+        struct {
+            const struct henge_address *seeds;
+            size_t seeds_count;
+            struct node_facts *facts_out;
+        } maintain;
+        struct {
+            char *text_out;
+            size_t text_bytes;
+        } join_report;
+        struct {
+            const uint8_t *bytes;
+            size_t size;
+            uint64_t version; /* on completion, that of the ring which is installed */
+            bool is_managed;  /* set on completion if the node follows a managed topology */
+        } install_ring;
+        struct {
+            const void *bytes;
+            size_t size;
+            bool is_restored; /* the record has come from data_dir */
+        } adopt_topology;
+        struct {
+            const void *bytes;
+            size_t size;
+        } broadcast;
+        struct {
+            enum henge_log_level level;
+            const char *line;
+        } log;
+        uint16_t weight;                         /* SET_WEIGHT */
+        enum henge_ring_state ring_state;        /* SET_RING_STATE */
+        bool is_serving;                         /* SET_SERVING */
+        struct store_call *store;                /* STORE */
+        struct topology_link_call *link;         /* TOPOLOGY_LINK */
+        const char *member_name;                 /* EVICT */
+        uint64_t view_number;                    /* AWAIT_READERS */
+        struct henge_events *events;             /* SUBSCRIBE, UNSUBSCRIBE */
+        struct broadcast_subscriber *subscriber; /* BROADCASTS_SUBSCRIBE and _UNSUBSCRIBE */
+        const struct henge_config *config;       /* RECONFIGURE */
+        struct key_round *round;                 /* KEYS */
+        struct node_census *census; /* CENSUS: the one to start; NULL ends the current one */
+        const struct conditions_call *conditions; /* CONDITIONS */
+    };
 
     /* Set by control_run and the gossip thread. */
     struct control *next;
     bool has_begun;
-    bool has_joined; /* JOIN: only waiting for the view that shows the result */
     enum henge_status result;
     _Atomic uint32_t is_done;
 };

@@ -17,7 +17,8 @@
 
 static enum henge_status put_pair(const struct control *control, struct record_fields *fields,
                                   const char **problem_out, uint64_t now_ns) {
-    const enum henge_status status = own_record_set_pair(fields, control->key, control->value);
+    const enum henge_status status =
+        own_record_set_pair(fields, control->set_pair.key, control->set_pair.value);
     *problem_out = status == HENGE_OK ? record_fields_check(fields) : NULL;
     if (status != HENGE_OK || *problem_out != NULL) {
         return status != HENGE_OK ? status : HENGE_INVALID;
@@ -32,7 +33,8 @@ static enum henge_status set_pair(const struct control *control, uint64_t now_ns
     membership_own_fields(node->gossip->membership, &fields);
     enum henge_status status = put_pair(control, &fields, &problem, now_ns);
     /* Other metadata takes precedence over these reports, and over the markers of stores. */
-    if ((status == HENGE_FULL || problem != NULL) && strcmp(control->key, SPACE_REPORT_KEY) != 0) {
+    if ((status == HENGE_FULL || problem != NULL) &&
+        strcmp(control->set_pair.key, SPACE_REPORT_KEY) != 0) {
         membership_own_fields(node->gossip->membership, &fields);
         (void)own_record_set_pair(&fields, SPACE_REPORT_KEY, NULL);
         (void)own_record_set_pair(&fields, COPY_REPORT_KEY, NULL);
@@ -42,7 +44,7 @@ static enum henge_status set_pair(const struct control *control, uint64_t now_ns
     if (problem != NULL) {
         log_write(&node->runtime->log, HENGE_LOG_WARN, "%s: %s", node->config.name, problem);
     } else if (status == HENGE_OK) {
-        membership_claim_labels(node->gossip->membership, own_record_label(control->key));
+        membership_claim_labels(node->gossip->membership, own_record_label(control->set_pair.key));
     }
     return status;
 }
@@ -50,36 +52,37 @@ static enum henge_status set_pair(const struct control *control, uint64_t now_ns
 static enum henge_status evict_member(const struct control *control, uint64_t now_ns) {
     const struct henge_node *node = control->node;
     struct membership *membership = node->gossip->membership;
-    if (strcmp(control->key, node->config.name) == 0) {
+    if (strcmp(control->member_name, node->config.name) == 0) {
         return HENGE_INVALID;
     }
     for (uint32_t slot = 1; slot < membership_slots(membership); slot++) {
         const struct member *member = membership_member(membership, slot);
-        if (member->record != NULL && strcmp(member->record->name, control->key) == 0) {
+        if (member->record != NULL && strcmp(member->record->name, control->member_name) == 0) {
             return membership_evict(membership, slot, now_ns);
         }
     }
-    return membership_evict_forgotten(membership, hash64_text(control->key), now_ns);
+    return membership_evict_forgotten(membership, hash64_text(control->member_name), now_ns);
 }
 
 /* Stores keep waiting for a member that holds data after it has left or is no longer listed. */
 static enum henge_status evict(const struct control *control, uint64_t now_ns) {
-    const bool is_listed =
-        membership_find(control->node->gossip->membership, hash64_text(control->key)) != UINT32_MAX;
+    const bool is_listed = membership_find(control->node->gossip->membership,
+                                           hash64_text(control->member_name)) != UINT32_MAX;
     const enum henge_status status = evict_member(control, now_ns);
     /* Stores learn of the eviction of a listed member from its change in the table. */
     const bool is_unannounced = status == HENGE_NOT_FOUND || (status == HENGE_OK && !is_listed);
-    return is_unannounced && store_links_evict(control->node, control->key) ? HENGE_OK : status;
+    return is_unannounced && store_links_evict(control->node, control->member_name) ? HENGE_OK
+                                                                                    : status;
 }
 
 static enum henge_status install_ring(struct control *control, uint64_t now_ns) {
     const struct henge_node *node = control->node;
-    const uint64_t version = control->ring_version;
+    const uint64_t version = control->install_ring.version;
     const enum henge_status status = gossip_node_install_ring(
-        node->gossip, version, control->ring_bytes, control->ring_size, now_ns);
+        node->gossip, version, control->install_ring.bytes, control->install_ring.size, now_ns);
     const struct installed_ring *ring = membership_installed_ring(node->gossip->membership);
-    control->ring_version = ring != NULL ? ring->id.version : 0;
-    control->is_managed = node->gossip->topology != NULL;
+    control->install_ring.version = ring != NULL ? ring->id.version : 0;
+    control->install_ring.is_managed = node->gossip->topology != NULL;
     return status;
 }
 
@@ -94,9 +97,9 @@ static void reconfigure(const struct control *control, uint64_t now_ns) {
 
 static enum henge_status adopt_topology(struct henge_node *node, const struct control *control,
                                         uint64_t now_ns) {
-    const enum henge_status status =
-        gossip_node_adopt_topology(node->gossip, control->payload, control->payload_bytes, now_ns);
-    if (status == HENGE_OK && control->is_restored) {
+    const enum henge_status status = gossip_node_adopt_topology(
+        node->gossip, control->adopt_topology.bytes, control->adopt_topology.size, now_ns);
+    if (status == HENGE_OK && control->adopt_topology.is_restored) {
         membership_topology_restored(node->gossip->membership);
     }
     return status;
@@ -105,12 +108,14 @@ static enum henge_status adopt_topology(struct henge_node *node, const struct co
 /* The application and its replica report independently, so neither withdraws the other's report. */
 static enum henge_status set_health(const struct control *control, uint64_t now_ns) {
     struct henge_node *node = control->node;
-    const uint32_t other = control->is_storage ? node->reported_health : node->storage_health;
-    const uint32_t worse = control->number > other ? control->number : other;
+    const bool is_storage = control->set_health.is_storage;
+    const uint32_t health = (uint32_t)control->set_health.health;
+    const uint32_t other = is_storage ? node->reported_health : node->storage_health;
+    const uint32_t worse = health > other ? health : other;
     const enum henge_status status =
         membership_set_health(node->gossip->membership, (enum henge_health)worse, now_ns);
     if (status == HENGE_OK) {
-        *(control->is_storage ? &node->storage_health : &node->reported_health) = control->number;
+        *(is_storage ? &node->storage_health : &node->reported_health) = health;
     }
     return status;
 }
@@ -128,20 +133,20 @@ enum henge_status gossip_role_change(struct gossip_role *role, struct control *c
         status = set_pair(control, now_ns);
         break;
     case CONTROL_SET_WEIGHT:
-        status = gossip_node_set_weight(node->gossip, (uint16_t)control->number, now_ns);
+        status = gossip_node_set_weight(node->gossip, control->weight, now_ns);
         break;
     case CONTROL_SET_RING_STATE:
-        status =
-            membership_set_ring_state(membership, (enum henge_ring_state)control->number, now_ns);
+        status = membership_set_ring_state(membership, control->ring_state, now_ns);
         break;
     case CONTROL_SET_HEALTH:
         status = set_health(control, now_ns);
         break;
     case CONTROL_SET_SERVING:
-        status = serving_set(node, control->number != 0, now_ns);
+        status = serving_set(node, control->is_serving, now_ns);
         break;
     case CONTROL_REPORT_CHECK:
-        status = serving_report_check(node, control->has_passed, control->number, now_ns);
+        status = serving_report_check(node, control->report_check.has_passed,
+                                      control->report_check.ttl_ms, now_ns);
         break;
     case CONTROL_RECONFIGURE:
         reconfigure(control, now_ns);

@@ -119,17 +119,18 @@ static void join_begin(struct gossip_role *role, const struct control *control, 
     struct membership *membership = node->gossip->membership;
     /* The machine may have been suspended. */
     membership_wall_set(membership, runtime_wall_ms(node->runtime), now_ns);
-    membership_join(membership, control->seeds, control->seeds_count, now_ns);
-    if (control->has_other_seeds || counter_get(&node->gossip->counters.is_joined) != 0) {
+    membership_join(membership, control->join.seeds, control->join.seeds_count, now_ns);
+    if (control->join.has_other_seeds || counter_get(&node->gossip->counters.is_joined) != 0) {
         membership_join_seeds_only(membership, control->deadline_ns);
     }
     node->join_reported = JOIN_IN_PROGRESS;
-    node->conditions.inputs.has_requested_join |= control->has_other_seeds;
-    const bool is_logged =
-        control->only_begins && control->seeds_count > 0; /* otherwise seed_names.c logs it */
+    node->conditions.inputs.has_requested_join |= control->join.has_other_seeds;
+    /* seed_names.c logs a join that has no seeds. */
+    const bool is_logged = control->join.only_begins && control->join.seeds_count > 0;
     node->join_log_ns = is_logged ? now_ns + JOIN_LOG_NS : TIME_NEVER;
-    node->named_seeds_count = control->has_other_seeds ? control->seeds_count : 0;
-    memcpy(node->named_seeds, control->seeds, node->named_seeds_count * sizeof(control->seeds[0]));
+    node->named_seeds_count = control->join.has_other_seeds ? control->join.seeds_count : 0;
+    memcpy(node->named_seeds, control->join.seeds,
+           node->named_seeds_count * sizeof(control->join.seeds[0]));
     role_loop_touch(&role->loop, node->id);
 }
 
@@ -142,9 +143,9 @@ static bool join_show(struct gossip_role *role, struct control *control, uint64_
         gossip_node_events_flush(gossip);
         return true;
     }
-    if (!control->has_joined) {
+    if (!control->join.has_joined) {
         const uint64_t until_ns = now_ns + JOIN_SHOW_NS;
-        control->has_joined = true;
+        control->join.has_joined = true;
         control->deadline_ns = until_ns < control->deadline_ns ? until_ns : control->deadline_ns;
     }
     recheck_at(role, control->deadline_ns);
@@ -154,7 +155,7 @@ static bool join_show(struct gossip_role *role, struct control *control, uint64_
 static bool join(struct gossip_role *role, struct control *control, uint64_t now_ns) {
     struct henge_node *node = control->node;
     struct membership *membership = node->gossip->membership;
-    if (node_join_is_cancelled(node, control->leaves)) {
+    if (node_join_is_cancelled(node, control->join.leaves)) {
         control->result = HENGE_STOPPED;
         return true;
     }
@@ -172,7 +173,7 @@ static bool join(struct gossip_role *role, struct control *control, uint64_t now
         recheck_at(role, control->deadline_ns);
         return false;
     }
-    if (!control->only_begins) {
+    if (!control->join.only_begins) {
         node_log_not_joined(&node->log, node->gossip, is_refused, now_ns);
     }
     control->result = is_refused ? HENGE_REFUSED : HENGE_TIMEOUT;
@@ -194,7 +195,8 @@ static bool leave(struct gossip_role *role, struct control *control, uint64_t no
         node->is_leave_open = true;
         atomic_fetch_add_explicit(&node->leaves, 1, memory_order_relaxed);
         membership_leave(membership, now_ns,
-                         control->only_begins ? now_ns + LEAVE_ALONE_NS : control->deadline_ns);
+                         control->leave.only_begins ? now_ns + LEAVE_ALONE_NS
+                                                    : control->deadline_ns);
         role_loop_touch(&role->loop, node->id);
         recheck_at(role, now_ns); /* it cancels pending joins */
     }
@@ -245,14 +247,14 @@ static enum henge_status maintain(const struct control *control) {
     struct membership *membership = node->gossip->membership;
     const bool is_joining = membership_join_state(membership) == JOIN_IN_PROGRESS;
     const struct seed_addresses lists[] = {
-        {control->seeds, control->seeds_count},
+        {control->maintain.seeds, control->maintain.seeds_count},
         {node->named_seeds, is_joining ? node->named_seeds_count : 0},
     };
     struct henge_address seeds[HENGE_SEEDS_MAX];
-    if (control->seeds_count > 0) {
+    if (control->maintain.seeds_count > 0) {
         membership_seeds_set(membership, seeds, seed_names_share(lists, 2, 0, seeds));
     }
-    maintenance_collect(control->node, control->facts);
+    maintenance_collect(control->node, control->maintain.facts_out);
     return HENGE_OK;
 }
 
@@ -268,8 +270,8 @@ static enum henge_status read_begin(struct henge_node *node, uint64_t now_ns) {
 /* Writes one line per seed. */
 static enum henge_status join_report(const struct control *control) {
     const struct membership *membership = control->node->gossip->membership;
-    char *text = control->text_out;
-    size_t capacity = control->text_bytes;
+    char *text = control->join_report.text_out;
+    size_t capacity = control->join_report.text_bytes;
     int used = membership_join_reason(membership, text, capacity);
     for (uint32_t i = 0; used >= 0 && (size_t)used + 1 < capacity; i++) {
         const size_t line = (size_t)used + (used > 0);
@@ -323,8 +325,8 @@ static bool spread_keys(struct gossip_role *role, struct control *control, uint6
 
 static enum henge_status broadcast(const struct control *control, uint64_t now_ns) {
     const struct henge_node *node = control->node;
-    return membership_broadcast(node->gossip->membership, control->payload, control->payload_bytes,
-                                now_ns)
+    return membership_broadcast(node->gossip->membership, control->broadcast.bytes,
+                                control->broadcast.size, now_ns)
                ? HENGE_OK
                : HENGE_NO_MEMORY;
 }
@@ -364,8 +366,7 @@ static bool join_or_leave(struct gossip_role *role, struct control *control, uin
 static bool control_step(struct gossip_role *role, struct control *control, uint64_t now_ns) {
     struct henge_node *node = control->node;
     if (control->kind == CONTROL_LOG) {
-        log_write(&role->loop.runtime->log, (enum henge_log_level)control->number, "%s",
-                  control->value);
+        log_write(&role->loop.runtime->log, control->log.level, "%s", control->log.line);
         return true;
     }
     role->loop.current = node;

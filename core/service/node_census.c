@@ -86,7 +86,7 @@ bool node_census_next(struct node_census *census, struct census_answer *answer_o
 
 void node_census_end(struct henge_node *node, struct node_census *census) {
     if (census != NULL && node != NULL) {
-        struct control control = {.kind = CONTROL_CENSUS};
+        struct control control = {.kind = CONTROL_CENSUS, .census = NULL};
         /* This fails only if the gossip thread no longer runs the node. */
         (void)node_control(node, &control);
     }

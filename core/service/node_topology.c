@@ -23,16 +23,15 @@ enum henge_status node_topology_draw_seed(struct henge_node *node, uint64_t *see
 }
 
 enum henge_status node_topology_adopt(struct henge_node *node, const void *bytes, size_t size) {
-    struct control control = {
-        .kind = CONTROL_ADOPT_TOPOLOGY, .payload = bytes, .payload_bytes = size};
+    struct control control = {.kind = CONTROL_ADOPT_TOPOLOGY,
+                              .adopt_topology = {.bytes = bytes, .size = size}};
     return node_control(node, &control);
 }
 
 enum henge_status node_topology_restore(struct henge_node *node, const void *bytes, size_t size) {
-    struct control control = {.kind = CONTROL_ADOPT_TOPOLOGY,
-                              .is_restored = true,
-                              .payload = bytes,
-                              .payload_bytes = size};
+    struct control control = {
+        .kind = CONTROL_ADOPT_TOPOLOGY,
+        .adopt_topology = {.bytes = bytes, .size = size, .is_restored = true}};
     return node_control(node, &control);
 }
 

@@ -143,10 +143,10 @@ enum henge_status henge_broadcast(struct henge_messenger *messenger, const void 
     if (payload_bytes > 0) {
         memcpy(outgoing->payload, payload, payload_bytes);
     }
-    outgoing->control = (struct control){.kind = CONTROL_BROADCAST,
-                                         .node = node,
-                                         .payload = outgoing->payload,
-                                         .payload_bytes = payload_bytes};
+    outgoing->control =
+        (struct control){.kind = CONTROL_BROADCAST,
+                         .node = node,
+                         .broadcast = {.bytes = outgoing->payload, .size = payload_bytes}};
     const enum henge_status status = control_begin(messenger->env->controls, &outgoing->control);
     if (status != HENGE_OK) {
         atomic_store_explicit(&outgoing->control.is_done, 1, memory_order_relaxed);

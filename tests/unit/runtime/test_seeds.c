@@ -297,12 +297,12 @@ Test(seeds, a_day_of_failed_joins_makes_few_log_lines, .timeout = CASE_LIMIT_S) 
     const uint64_t begun_ns = clock_monotonic_ns();
     for (unsigned second = 0; second < DAY_S; second += TRY_EVERY_S) {
         const uint64_t now_ns = begun_ns + second * NS_PER_S;
-        struct control control = {.kind = CONTROL_JOIN,
-                                  .node = node,
-                                  .deadline_ns = now_ns + NS_PER_S,
-                                  .seeds = seeds,
-                                  .seeds_count = 1 + addresses_make(seeds, 1 + second % 3, 1)};
-        seeds[control.seeds_count - 1] = seeds[0]; /* each try asks others */
+        struct control control = {
+            .kind = CONTROL_JOIN,
+            .node = node,
+            .deadline_ns = now_ns + NS_PER_S,
+            .join = {.seeds = seeds, .seeds_count = 1 + addresses_make(seeds, 1 + second % 3, 1)}};
+        seeds[control.join.seeds_count - 1] = seeds[0]; /* each try asks others */
         runtime->gossip->controls = &control;
         gossip_role_controls(runtime->gossip, now_ns);
         gossip_role_controls(runtime->gossip, now_ns + NS_PER_S);

@@ -132,9 +132,9 @@ static uint32_t descriptor_faults_of(const struct service_env *env) {
 
 static void report_health(struct henge_replica *replica, bool is_failing) {
     struct monitor *monitor = &replica->member.monitor;
-    struct control control = {.kind = CONTROL_SET_HEALTH,
-                              .is_storage = true,
-                              .number = is_failing ? HENGE_FAILING : HENGE_HEALTHY};
+    struct control control = {
+        .kind = CONTROL_SET_HEALTH,
+        .set_health = {.health = is_failing ? HENGE_FAILING : HENGE_HEALTHY, .is_storage = true}};
     if (is_failing != monitor->is_failing && node_call(replica->node, &control) == HENGE_OK) {
         monitor->is_failing = is_failing;
     }
