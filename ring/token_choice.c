@@ -59,7 +59,7 @@ struct selection {
 /* --- Spans --- */
 
 /* The points of a key's owners, nearest first. */
-struct owners {
+struct owner_points {
     uint64_t points[REPLICAS];
     uint32_t count;
 };
@@ -73,8 +73,8 @@ struct zone_rule {
 
 /* Returns the index of the owner that a nearer point of this member would replace, or owners->count
  * if it would be an additional one. */
-static uint32_t displaced(const struct zone_rule *rule, const struct owners *owners, uint32_t slot,
-                          uint32_t zone) {
+static uint32_t displaced(const struct zone_rule *rule, const struct owner_points *owners,
+                          uint32_t slot, uint32_t zone) {
     uint32_t in_zone = 0;
     uint32_t last_in_zone = 0;
     for (uint32_t i = 0; i < owners->count; i++) {
@@ -91,7 +91,8 @@ static uint32_t displaced(const struct zone_rule *rule, const struct owners *own
 }
 
 /* Turns the owners of the keys just after this point into those of the keys just before it. */
-static void owners_step_back(const struct zone_rule *rule, struct owners *owners, uint64_t point) {
+static void owners_step_back(const struct zone_rule *rule, struct owner_points *owners,
+                             uint64_t point) {
     const uint32_t slot = point_slot(point);
     const uint32_t index = displaced(rule, owners, slot, rule->zone_of_slot[slot]);
     owners->count += index == owners->count;
@@ -168,7 +169,7 @@ static void measure_copies(struct selection *selection) {
     struct circle *circle = &selection->circles[COPIES];
     const uint16_t zone = own_zone(selection);
     const struct zone_rule rule = zone_rule_of(selection, zone);
-    struct owners owners = {.count = 0};
+    struct owner_points owners = {.count = 0};
     for (size_t i = all->count; i-- > 0;) {
         owners_step_back(&rule, &owners, all->displaced[i]);
     }

@@ -58,11 +58,11 @@ static void build_rings(struct subject *subject, size_t count) {
 
 /* Shows all members of the first ring to the table, and the last one when it has joined. */
 static void show_members(struct subject *subject, size_t count, bool has_joined) {
-    owners_scan_begin(&subject->table.owners);
+    owner_table_scan_begin(&subject->table.owners);
     for (uint32_t slot = 0; slot < count + has_joined; slot++) {
         const struct owner_observation sight = {
             .slot = slot, .process = {.name = slot + 1}, .is_in_ring = true};
-        (void)owners_observe(&subject->table.owners, &sight, NS_PER_S);
+        (void)owner_table_observe(&subject->table.owners, &sight, NS_PER_S);
     }
 }
 

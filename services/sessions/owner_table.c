@@ -5,22 +5,22 @@
 #define ALL_BYTES (HENGE_NO_SLOT * sizeof(struct owner))
 
 /* The array is not zeroed, so only the pages of the slots in use become resident. */
-bool owners_init(struct owners *owners, struct memory *memory, uint64_t calm_ns) {
-    *owners = (struct owners){.memory = memory, .calm_ns = calm_ns};
+bool owner_table_init(struct owner_table *owners, struct memory *memory, uint64_t calm_ns) {
+    *owners = (struct owner_table){.memory = memory, .calm_ns = calm_ns};
     owners->all = memory_alloc(memory, ALL_BYTES, HENGE_MEMORY_CORE);
     return owners->all != NULL;
 }
 
-void owners_deinit(struct owners *owners) {
+void owner_table_deinit(struct owner_table *owners) {
     memory_release(owners->memory, owners->all, ALL_BYTES, HENGE_MEMORY_CORE);
 }
 
-void owners_scan_begin(struct owners *owners) {
+void owner_table_scan_begin(struct owner_table *owners) {
     owners->scan++;
     owners->count = 0;
 }
 
-static uint64_t calm_after_return(const struct owners *owners, const struct owner *owner,
+static uint64_t calm_after_return(const struct owner_table *owners, const struct owner *owner,
                                   uint64_t now_ns) {
     const uint64_t longest_ns = OWNERS_CALM_TIMES * owners->calm_ns;
     if (now_ns - owner->entered_ns >= OWNERS_CALM_FORGOTTEN * owner->calm_ns) {
@@ -34,23 +34,23 @@ static enum henge_member_status without_suspicion(enum henge_member_status statu
     return status == HENGE_SUSPECT ? HENGE_ALIVE : status;
 }
 
-static struct owner *owner_at(struct owners *owners, uint32_t slot) {
+static struct owner *owner_at(struct owner_table *owners, uint32_t slot) {
     while (slot >= owners->used) {
         owners->all[owners->used++] = (struct owner){0};
     }
     return &owners->all[slot];
 }
 
-void owners_note_leave(struct owners *owners, uint32_t slot, struct process process) {
+void owner_table_note_leave(struct owner_table *owners, uint32_t slot, struct process process) {
     owner_at(owners, slot)->left = process;
 }
 
-bool owners_has_left(const struct owners *owners, uint32_t slot, struct process process) {
+bool owner_table_has_left(const struct owner_table *owners, uint32_t slot, struct process process) {
     return slot < owners->used && process_equals(owners->all[slot].left, process);
 }
 
-bool owners_observe(struct owners *owners, const struct owner_observation *observed,
-                    uint64_t now_ns) {
+bool owner_table_observe(struct owner_table *owners, const struct owner_observation *observed,
+                         uint64_t now_ns) {
     struct owner *owner = owner_at(owners, observed->slot);
     if (owner->process.name != observed->process.name) {
         *owner = (struct owner){.process = observed->process, .left = owner->left};
@@ -77,12 +77,12 @@ bool owners_observe(struct owners *owners, const struct owner_observation *obser
     return !is_unchanged;
 }
 
-const struct owner *owners_find(const struct owners *owners, uint32_t slot) {
+const struct owner *owner_table_find(const struct owner_table *owners, uint32_t slot) {
     return slot < owners->used && owners->all[slot].scan == owners->scan ? &owners->all[slot]
                                                                          : NULL;
 }
 
-uint64_t owners_calm_since(const struct owners *owners, uint32_t slot) {
-    const struct owner *owner = owners_find(owners, slot);
+uint64_t owner_table_calm_since(const struct owner_table *owners, uint32_t slot) {
+    const struct owner *owner = owner_table_find(owners, slot);
     return owner == NULL ? 0 : owner->entered_ns + owner->calm_ns;
 }

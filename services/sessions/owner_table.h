@@ -32,7 +32,7 @@ struct owner {
     uint64_t calm_ns;    /* how long after that it is calm */
 };
 
-struct owners {
+struct owner_table {
     struct memory *memory;
     struct owner *all; /* indexed by slot, and sized for all possible slots */
     uint32_t used;     /* slots from here on have not been seen */
@@ -51,26 +51,26 @@ struct owner_observation {
 };
 
 /* Returns false if out of memory. */
-bool owners_init(struct owners *owners, struct memory *memory, uint64_t calm_ns);
-void owners_deinit(struct owners *owners);
+bool owner_table_init(struct owner_table *owners, struct memory *memory, uint64_t calm_ns);
+void owner_table_deinit(struct owner_table *owners);
 
-/* A scan is one call of owners_scan_begin, followed by owners_observe for each member in the view.
- * Members that it omits are no longer listed. */
-void owners_scan_begin(struct owners *owners);
+/* A scan is one call of owner_table_scan_begin, followed by owner_table_observe for each
+ * member in the view. Members that it omits are no longer listed. */
+void owner_table_scan_begin(struct owner_table *owners);
 /* Returns true if the slot has changed since the last scan in a way that can move sessions: it has
  * another process, or its member has gone down, come back, or entered or left the ring. */
-bool owners_observe(struct owners *owners, const struct owner_observation *observed,
-                    uint64_t now_ns);
+bool owner_table_observe(struct owner_table *owners, const struct owner_observation *observed,
+                         uint64_t now_ns);
 
 /* Records a graceful leave. A member can leave and be unlisted between two scans. */
-void owners_note_leave(struct owners *owners, uint32_t slot, struct process process);
+void owner_table_note_leave(struct owner_table *owners, uint32_t slot, struct process process);
 /* Returns true if this is the last process to have left the slot gracefully. */
-bool owners_has_left(const struct owners *owners, uint32_t slot, struct process process);
+bool owner_table_has_left(const struct owner_table *owners, uint32_t slot, struct process process);
 
 /* Returns NULL if the last scan listed no member in this slot. */
-const struct owner *owners_find(const struct owners *owners, uint32_t slot);
+const struct owner *owner_table_find(const struct owner_table *owners, uint32_t slot);
 /* Returns the time at which the member in this slot became calm, or will. */
-uint64_t owners_calm_since(const struct owners *owners, uint32_t slot);
+uint64_t owner_table_calm_since(const struct owner_table *owners, uint32_t slot);
 
 static inline bool process_equals(struct process a, struct process b) {
     return a.name == b.name && a.generation == b.generation;

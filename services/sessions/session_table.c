@@ -14,7 +14,7 @@ bool session_table_init(struct session_table *table, struct memory *memory,
                                     .pass = PASS_DONE,
                                     .rescan_ns = TIME_NEVER,
                                     .move_ns = NS_PER_S / options->moves_per_second};
-    const bool has_owners = owners_init(&table->owners, memory, options->calm_ms * NS_PER_MS);
+    const bool has_owners = owner_table_init(&table->owners, memory, options->calm_ms * NS_PER_MS);
     /* Not zeroed, so only the pages of the sessions in use become resident. */
     table->sessions = memory_alloc(memory, max * sizeof(*table->sessions), HENGE_MEMORY_CORE);
     table->closed = memory_alloc(memory, max * sizeof(*table->closed), HENGE_MEMORY_CORE);
@@ -22,7 +22,7 @@ bool session_table_init(struct session_table *table, struct memory *memory,
 }
 
 void session_table_deinit(struct session_table *table) {
-    owners_deinit(&table->owners);
+    owner_table_deinit(&table->owners);
     memory_release(table->memory, table->sessions, table->sessions_max * sizeof(*table->sessions),
                    HENGE_MEMORY_CORE);
     memory_release(table->memory, table->closed, table->sessions_max * sizeof(*table->closed),
@@ -88,7 +88,7 @@ void session_table_sweep(struct session_table *table) {
 /* Returns NULL if the session had no owner, or if that member is no longer listed. */
 static const struct owner *owner_of(const struct session_table *table,
                                     const struct session *session) {
-    const struct owner *owner = owners_find(&table->owners, session->owner);
+    const struct owner *owner = owner_table_find(&table->owners, session->owner);
     const bool is_listed = owner != NULL && !owner->is_absent;
     return is_listed && owner->process.name == session->process.name ? owner : NULL;
 }
@@ -97,7 +97,7 @@ static const struct owner *owner_of(const struct session_table *table,
 static enum henge_session_cause cause_of(const struct session_table *table,
                                          const struct session *session) {
     const struct owner *owner = owner_of(table, session);
-    if (owner == NULL && owners_has_left(&table->owners, session->owner, session->process)) {
+    if (owner == NULL && owner_table_has_left(&table->owners, session->owner, session->process)) {
         return HENGE_SESSION_LEFT;
     }
     if (owner == NULL) {
@@ -119,11 +119,11 @@ static bool is_served_by(const struct session *session, const struct owner *owne
 
 /* `to` is the current owner of the session's key. */
 static bool must_move(struct session_table *table, const struct session *session, uint32_t to) {
-    const struct owner *owner = owners_find(&table->owners, to);
+    const struct owner *owner = owner_table_find(&table->owners, to);
     if (to == session->owner && (owner == NULL || is_served_by(session, owner))) {
         return false;
     }
-    const uint64_t calm_ns = owners_calm_since(&table->owners, to);
+    const uint64_t calm_ns = owner_table_calm_since(&table->owners, to);
     /* The coordinators damp flapping members, and a deposed primary cannot serve its sessions. */
     if (calm_ns <= table->now_ns || table->primaries != NULL ||
         cause_of(table, session) != HENGE_SESSION_REBALANCED) {
@@ -139,7 +139,7 @@ static bool add_move(struct session_table *table, uint32_t index, uint32_t to) {
         return false;
     }
     struct session *session = &table->sessions[index];
-    const struct owner *owner = owners_find(&table->owners, to);
+    const struct owner *owner = owner_table_find(&table->owners, to);
     struct session_move *move = &table->moves[table->moves_count++];
     *move = (struct session_move){.index = index,
                                   .uses = session->uses,

@@ -50,7 +50,7 @@ enum session_pass { PASS_GONE = 0, PASS_ALL, PASS_DONE };
 
 struct session_table {
     struct memory *memory;
-    struct owners owners;
+    struct owner_table owners;
     /* Set during a poll in which sessions follow this view's primaries instead of the ring. */
     const struct henge_view *primaries;
     struct session *sessions;

@@ -106,25 +106,25 @@ static struct owner_observation observe_absent(const struct henge_ring *ring, ui
 static void scan_view(struct henge_sessions *sessions, const struct henge_view *view,
                       uint64_t now_ns) {
     const struct henge_ring *ring = henge_view_ring(view, sessions->which);
-    struct owners *owners = &sessions->table.owners;
+    struct owner_table *owners = &sessions->table.owners;
     const uint32_t count_before = owners->count;
     size_t unseen = henge_ring_members_count(ring);
     struct henge_member member;
     bool has_changed = sessions->needs_sweep || placement_of(sessions, view) != sessions->placement;
-    owners_scan_begin(owners);
+    owner_table_scan_begin(owners);
     for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
         struct owner_observation observed = observe(view, ring, &member);
         if (uses_primaries(sessions, view) && observed.status != HENGE_LEFT &&
             is_marked_down(view, member.slot)) {
             observed.status = HENGE_DEAD;
         }
-        has_changed |= owners_observe(owners, &observed, now_ns);
+        has_changed |= owner_table_observe(owners, &observed, now_ns);
         unseen -= observed.is_in_ring;
     }
     for (uint32_t slot = 0; unseen > 0 && slot < HENGE_NO_SLOT; slot++) {
-        if (henge_ring_name(ring, slot) != NULL && owners_find(owners, slot) == NULL) {
+        if (henge_ring_name(ring, slot) != NULL && owner_table_find(owners, slot) == NULL) {
             const struct owner_observation observed = observe_absent(ring, slot);
-            has_changed |= owners_observe(owners, &observed, now_ns);
+            has_changed |= owner_table_observe(owners, &observed, now_ns);
             unseen--;
         }
     }
@@ -213,7 +213,7 @@ enum henge_status henge_sessions_open(struct henge_sessions *sessions, uint64_t 
     }
     /* This view may be newer than the last poll's, and the change may be undone before the next
      * poll, which would then see no difference. */
-    const struct owner *seen = owners_find(&sessions->table.owners, owner.slot);
+    const struct owner *seen = owner_table_find(&sessions->table.owners, owner.slot);
     sessions->needs_sweep |= placement_of(sessions, view) != sessions->placement ||
                              (seen != NULL ? !process_equals(seen->process, owner.process)
                                            : owner.slot != HENGE_NO_SLOT);
@@ -245,7 +245,7 @@ static enum henge_status read_events(struct henge_sessions *sessions) {
         if (status == HENGE_OK && event.type == HENGE_MEMBER_LEFT && event.slot < HENGE_NO_SLOT) {
             const struct process process = {.name = hash_of_name(event.name),
                                             .generation = (uint32_t)event.generation};
-            owners_note_leave(&sessions->table.owners, event.slot, process);
+            owner_table_note_leave(&sessions->table.owners, event.slot, process);
         }
     }
     return status == HENGE_STOPPED ? HENGE_STOPPED : HENGE_OK;

@@ -39,8 +39,8 @@ static bool owe(struct henge_transfers *transfers, struct store_peer *peer, stru
 
 /* A new owner lacks the writes that were accepted here while it was not one. */
 bool owe_new_owners(struct henge_transfers *transfers, const void *rings, struct range *piece) {
-    const struct owners before = owners_in(transfers, transfers->rings.of, piece);
-    const struct owners after = owners_in(transfers, rings, piece);
+    const struct owner_peers before = owners_in(transfers, transfers->rings.of, piece);
+    const struct owner_peers after = owners_in(transfers, rings, piece);
     bool has_memory = true;
     bool has_changed = before.count != after.count;
     for (uint32_t i = 0; i < before.count; i++) {
@@ -60,7 +60,7 @@ bool owe_new_owners(struct henge_transfers *transfers, const void *rings, struct
 
 /* Only a fetch that begins after this member has stopped accepting writes is evidence. */
 bool owe_all_owners(struct henge_transfers *transfers, const void *rings, struct range *piece) {
-    const struct owners owners = owners_in(transfers, rings, piece);
+    const struct owner_peers owners = owners_in(transfers, rings, piece);
     bool has_memory = true;
     for (uint32_t i = 0; i < owners.count; i++) {
         has_memory &= owe(transfers, owners.all[i], *piece);
@@ -70,7 +70,7 @@ bool owe_all_owners(struct henge_transfers *transfers, const void *rings, struct
 
 /* The batch is the peers whose serial is above *since. */
 static bool owe_batch(struct henge_transfers *transfers, const void *since, struct range *piece) {
-    const struct owners owners = owners_in(transfers, transfers->rings.of, piece);
+    const struct owner_peers owners = owners_in(transfers, transfers->rings.of, piece);
     bool has_memory = true;
     for (uint32_t i = 0; i < owners.count; i++) {
         if (owners.all[i]->serial > *(const uint64_t *)since) {

@@ -62,13 +62,13 @@ static bool may_offer(const struct henge_transfers *transfers, struct range *ran
 /* Returns whether every write that is accepted here from now on is also sent to the asker. */
 static bool includes_asker(const struct henge_transfers *transfers, const struct store_peer *asker,
                            struct range *range) {
-    const struct owners owners = owners_in(transfers, transfers->rings.of, range);
+    const struct owner_peers owners = owners_in(transfers, transfers->rings.of, range);
     return transfers->release.is_quiesced && owners_have(&owners, asker);
 }
 
 static void add_holders(const struct henge_transfers *transfers, const struct store_peer *asker,
                         struct store_entry *entry) {
-    struct owners owners = {.count = 0};
+    struct owner_peers owners = {.count = 0};
     owners_add(transfers, transfers->rings.of[HENGE_RING_CURRENT], transfers->replicas,
                &entry->range, &owners);
     peer_table_cut(&transfers->peers, &entry->range);

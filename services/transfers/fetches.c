@@ -82,7 +82,7 @@ static struct survey survey_holders(const struct henge_transfers *transfers,
                                     const struct henge_view *view, const struct plan *plan,
                                     bool omits_pending) {
     struct survey survey = {0};
-    struct owners owners = {.count = 0};
+    struct owner_peers owners = {.count = 0};
     struct range range = plan->range;
     owners_add(transfers, transfers->rings.of[HENGE_RING_CURRENT], transfers->replicas, &range,
                &owners);
@@ -383,7 +383,7 @@ static struct store_peer *find_offer(const struct henge_transfers *transfers) {
 /* Takes from the end of the set, where removal is cheap. Returns false if out of memory. */
 static bool plan_handoff(struct henge_transfers *transfers, struct store_peer *peer,
                          struct plan *plan) {
-    struct owners owners = {.count = 0};
+    struct owner_peers owners = {.count = 0};
     struct range range = peer->source.wanted.all[peer->source.wanted.count - 1];
     owners_add(transfers, transfers->rings.of[HENGE_RING_CURRENT], 1, &range, &owners);
     *plan =

@@ -50,7 +50,7 @@ static void add_candidate(const struct henge_transfers *transfers, struct inquir
 }
 
 struct tally {
-    struct owners owners; /* in the current ring */
+    struct owner_peers owners; /* in the current ring */
     uint32_t sources, complete, pending;
     const struct store_peer *blocker; /* a holder that is down or silent */
 };
@@ -71,10 +71,10 @@ static void add_outsiders(const struct henge_transfers *transfers, struct inquir
 
 static void find_candidates(const struct henge_transfers *transfers, struct inquiry *inquiry,
                             struct tally *tally) {
-    struct owners *owners = &tally->owners;
+    struct owner_peers *owners = &tally->owners;
     const struct henge_ring *ring = transfers->rings.of[HENGE_RING_CURRENT];
     struct range range = inquiry->plan.range;
-    struct owners successors = {.count = 0};
+    struct owner_peers successors = {.count = 0};
     owners_add(transfers, ring, transfers->replicas, &range, owners);
     struct holder_walk walk = holder_walk_of(&transfers->peers, owners, range);
     for (const struct store_peer *peer; (peer = holder_walk_next(&walk)) != NULL;) {
@@ -217,7 +217,7 @@ static void evaluate(struct henge_transfers *transfers, struct inquiry *inquiry)
 
 /* Finds the next missing range whose hashes all have the same owners and holders. */
 static bool take_missing(struct henge_transfers *transfers, struct range *range) {
-    struct owners owners = {.count = 0};
+    struct owner_peers owners = {.count = 0};
     if (!ranges_find_difference(&transfers->holdings.owned, &transfers->inquiries.begun,
                                 transfers->inquiries.plan_from, range)) {
         transfers->inquiries.is_planned = true;
@@ -378,7 +378,7 @@ uint64_t inquiries_ask(struct henge_transfers *transfers) {
 static bool take_holders(struct henge_transfers *transfers, const struct store_entry *entry,
                          struct range range) {
     /* The ring names these, and ownership.c records each as a holder when it stops doing so. */
-    struct owners owners = {.count = 0};
+    struct owner_peers owners = {.count = 0};
     struct range owned = range;
     if (entry->holders_count > 0) {
         owners_add(transfers, transfers->rings.of[HENGE_RING_CURRENT], transfers->replicas, &owned,

@@ -41,7 +41,7 @@ struct store_peer *peer_in(const struct henge_transfers *transfers, const struct
 }
 
 void owners_add(const struct henge_transfers *transfers, const struct henge_ring *ring,
-                uint32_t count, struct range *range, struct owners *owners) {
+                uint32_t count, struct range *range, struct owner_peers *owners) {
     struct henge_ring_range part;
     struct henge_route route;
     if (henge_ring_owners(ring, range->first, count, &route) != HENGE_OK) {
@@ -59,9 +59,9 @@ void owners_add(const struct henge_transfers *transfers, const struct henge_ring
     }
 }
 
-struct owners owners_in(const struct henge_transfers *transfers,
-                        const struct henge_ring *const rings[2], struct range *range) {
-    struct owners owners = {.count = 0};
+struct owner_peers owners_in(const struct henge_transfers *transfers,
+                             const struct henge_ring *const rings[2], struct range *range) {
+    struct owner_peers owners = {.count = 0};
     owners_add(transfers, rings[0], transfers->replicas, range, &owners);
     if (rings[1] != rings[0]) {
         owners_add(transfers, rings[1], transfers->replicas, range, &owners);

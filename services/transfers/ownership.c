@@ -108,7 +108,7 @@ static bool note_all_moves(struct henge_transfers *transfers, struct change *cha
 /* The pending owners have a drained member's data, even if they do not own it right away. */
 static bool note_successors(struct henge_transfers *transfers, const void *unused,
                             struct range *piece) {
-    struct owners successors = {.count = 0};
+    struct owner_peers successors = {.count = 0};
     bool has_memory = true;
     (void)unused;
     owners_add(transfers, transfers->rings.of[HENGE_RING_NEXT], transfers->replicas, piece,

@@ -127,7 +127,7 @@ void peer_table_cut(const struct peer_table *peers, struct range *range) {
     }
 }
 
-bool owners_have(const struct owners *owners, const struct store_peer *peer) {
+bool owners_have(const struct owner_peers *owners, const struct store_peer *peer) {
     for (uint32_t i = 0; i < owners->count; i++) {
         if (owners->all[i] == peer) {
             return true;
@@ -136,7 +136,7 @@ bool owners_have(const struct owners *owners, const struct store_peer *peer) {
     return false;
 }
 
-struct holder_walk holder_walk_of(const struct peer_table *peers, const struct owners *owners,
+struct holder_walk holder_walk_of(const struct peer_table *peers, const struct owner_peers *owners,
                                   struct range range) {
     return (struct holder_walk){.owners = owners, .range = range, .listed = peers->holders};
 }

@@ -137,22 +137,22 @@ void peer_table_cut(const struct peer_table *peers, struct range *range);
 
 enum { OWNERS_MAX = 2 * HENGE_ROUTE_OWNERS_MAX };
 
-struct owners {
+struct owner_peers {
     struct store_peer *all[OWNERS_MAX];
     uint32_t count;
 };
 
-bool owners_have(const struct owners *owners, const struct store_peer *peer);
+bool owners_have(const struct owner_peers *owners, const struct store_peer *peer);
 
 /* Visits the members that may hold data in a range: first its owners, then the others. */
 struct holder_walk {
-    const struct owners *owners;
+    const struct owner_peers *owners;
     struct range range;
     uint32_t index;
     const struct store_peer *listed;
 };
 
-struct holder_walk holder_walk_of(const struct peer_table *peers, const struct owners *owners,
+struct holder_walk holder_walk_of(const struct peer_table *peers, const struct owner_peers *owners,
                                   struct range range);
 /* Returns NULL at the end. */
 const struct store_peer *holder_walk_next(struct holder_walk *walk);

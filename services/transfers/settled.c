@@ -100,7 +100,7 @@ static void watch_owners(struct henge_transfers *transfers) {
 
 static bool add_if_ready(struct henge_transfers *transfers, const void *unused,
                          struct range *piece) {
-    const struct owners owners = owners_in(transfers, transfers->rings.of, piece);
+    const struct owner_peers owners = owners_in(transfers, transfers->rings.of, piece);
     (void)unused;
     for (uint32_t i = 0; i < owners.count; i++) {
         if (!check_ready(transfers, owners.all[i])) {

@@ -12,7 +12,7 @@ static const struct store_peer *find_blocker(const struct henge_transfers *trans
                                              struct range missing) {
     for (struct range piece = missing;; piece = (struct range){piece.last + 1, missing.last}) {
         if (ranges_cut(&transfers->holdings.stalled, &piece)) {
-            struct owners owners = {.count = 0};
+            struct owner_peers owners = {.count = 0};
             owners_add(transfers, transfers->rings.of[HENGE_RING_CURRENT], transfers->replicas,
                        &piece, &owners);
             struct holder_walk walk = holder_walk_of(&transfers->peers, &owners, piece);

@@ -103,10 +103,10 @@ struct store_peer *peer_in(const struct henge_transfers *transfers, const struct
                            uint32_t slot);
 /* Adds the first `count` owners of range->first, and shortens the range to where they apply. */
 void owners_add(const struct henge_transfers *transfers, const struct henge_ring *ring,
-                uint32_t count, struct range *range, struct owners *owners);
+                uint32_t count, struct range *range, struct owner_peers *owners);
 /* The same for the owners in either ring. */
-struct owners owners_in(const struct henge_transfers *transfers,
-                        const struct henge_ring *const rings[2], struct range *range);
+struct owner_peers owners_in(const struct henge_transfers *transfers,
+                             const struct henge_ring *const rings[2], struct range *range);
 /* Visits a set in pieces that have the same owners. `visit` shortens the piece to that end. */
 typedef bool piece_visitor(struct henge_transfers *transfers, const void *context,
                            struct range *piece);
@@ -116,7 +116,7 @@ bool for_each_piece(struct henge_transfers *transfers, const struct ranges *set,
 /* A write needs a quorum of each ring, so it can miss a pending owner and a leaving one. The copies
  * of those two are therefore no quorum for a fill. `owners` are the range's current ones. */
 static inline bool may_be_pending(const struct henge_transfers *transfers,
-                                  const struct owners *owners, const struct store_peer *peer) {
+                                  const struct owner_peers *owners, const struct store_peer *peer) {
     return transfers->replicas > 2 && owners->count > 0 && !owners_have(owners, peer) &&
            peer->is_in_ring[HENGE_RING_NEXT] && !peer_is_steady(peer);
 }

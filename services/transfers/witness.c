@@ -43,7 +43,7 @@ bool witness_move(struct henge_transfers *transfers, struct store_peer *peer, st
 }
 
 static bool note_loss(struct henge_transfers *transfers, const void *holder, struct range *piece) {
-    struct owners owners = {.count = 0};
+    struct owner_peers owners = {.count = 0};
     struct store_peer *peer =
         peer_table_find(&transfers->peers, ((const struct store_peer *)holder)->id);
     owners_add(transfers, transfers->rings.of[HENGE_RING_CURRENT], transfers->replicas, piece,

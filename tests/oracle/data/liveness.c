@@ -72,7 +72,7 @@ static bool holds_for_all(bool (*condition)(const struct member *, member_set), 
 
 /* Compares owners, not fingerprints, which weight-0 clients keep changing. */
 static bool agrees_on_key(const struct member *member, uint32_t key, member_set owners) {
-    const struct owners own = view_owners(member, key);
+    const struct owner_sets own = view_owners(member, key);
     if (own.current != owners || own.next != owners || own.alive != owners || owners == 0) {
         return UNMET(fail(FAILURE_MEMBERSHIP, "key %u has the owners %s, but %s (next %s) on %s",
                           key, text_of_set(owners).chars, text_of_set(own.current).chars,

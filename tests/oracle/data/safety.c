@@ -57,7 +57,7 @@ void safety_check_has(struct member *member) {
 }
 
 void safety_check_delete(const struct member *member, uint32_t key) {
-    const struct owners owners = view_owners(member, key);
+    const struct owner_sets owners = view_owners(member, key);
     if (set_has(owners.current, member->index)) {
         fail(FAILURE_API, "%s got DELETE for key %u, which it owns", member->name, key);
     } else if (member->disk[key] != 0 && (owners.current == 0 || owners.has_absent)) {

@@ -88,7 +88,7 @@ void trace_view(struct member *member) {
     }
     henge_reader_end(member->reader);
     if (tracing.key < KEYS_MAX) {
-        const struct owners owners = view_owners(member, tracing.key);
+        const struct owner_sets owners = view_owners(member, tracing.key);
         text_append(&text, "; owners %s next %s", text_of_set(owners.current).chars,
                     text_of_set(owners.next).chars);
     }

@@ -9,7 +9,7 @@ uint32_t view_index_of(const char *name) {
 }
 
 static member_set owners_in(const struct henge_view *view, const struct henge_ring *ring,
-                            uint32_t key, struct owners *owners, bool *has_absent_out) {
+                            uint32_t key, struct owner_sets *owners, bool *has_absent_out) {
     struct henge_route route;
     struct henge_member listed;
     member_set set = 0;
@@ -30,9 +30,9 @@ static member_set owners_in(const struct henge_view *view, const struct henge_ri
     return set;
 }
 
-struct owners view_owners(const struct member *member, uint32_t key) {
+struct owner_sets view_owners(const struct member *member, uint32_t key) {
     const struct henge_view *view;
-    struct owners owners = {0};
+    struct owner_sets owners = {0};
     bool next_has_absent = false;
     henge_reader_begin(member->reader, &view);
     const struct henge_ring *current = henge_view_ring(view, HENGE_RING_CURRENT);

@@ -7,7 +7,7 @@
 /* An owner in installed rings that never runs. */
 #define ABSENT_NAME "absent"
 
-struct owners {
+struct owner_sets {
     member_set current, next;
     member_set alive; /* those of either ring that are ALIVE or SUSPECT */
     bool has_absent;  /* a current owner is not listed in the view */
@@ -22,7 +22,7 @@ struct statuses {
 };
 
 uint32_t view_index_of(const char *name);
-struct owners view_owners(const struct member *member, uint32_t key);
+struct owner_sets view_owners(const struct member *member, uint32_t key);
 /* Whether the member is an owner or a pending owner of the key. */
 bool view_is_replica(const struct member *member, uint32_t key);
 bool view_is_settled(const struct member *member, uint32_t key);

@@ -24,7 +24,7 @@ static bool accepts(const struct member *member, uint32_t key) {
            (!world.parameters.uses_quorums || henge_transfers_sees_majority(member->transfers));
 }
 
-bool writes_is_acknowledged(const struct owners *owners, member_set accepted) {
+bool writes_is_acknowledged(const struct owner_sets *owners, member_set accepted) {
     if (!world.parameters.uses_quorums) {
         return (owners->alive & ~accepted) == 0;
     }
@@ -34,9 +34,10 @@ bool writes_is_acknowledged(const struct owners *owners, member_set accepted) {
 
 /* Rule 1 of docs/storage-engines.md: in the current ring, an owner counts only where it is
  * complete. */
-bool writes_is_acknowledged_for(uint32_t key, const struct owners *owners, member_set accepted) {
+bool writes_is_acknowledged_for(uint32_t key, const struct owner_sets *owners,
+                                member_set accepted) {
     const uint64_t hash = world.keys[key].hash;
-    struct owners counted = *owners;
+    struct owner_sets counted = *owners;
     for (uint32_t i = 0; i < world.stores_used && world_keeps_quorums(); i++) {
         if (set_has(accepted, i) &&
             !henge_transfers_has(world.members[i].transfers, hash - 1, hash)) {
@@ -64,7 +65,7 @@ member_set writes_lose_some(member_set targets) {
 }
 
 static void coordinate(const struct member *coordinator, uint32_t key) {
-    const struct owners owners = view_owners(coordinator, key);
+    const struct owner_sets owners = view_owners(coordinator, key);
     const uint32_t number = world.keys[key].writes++;
     const write_set write = UINT64_C(1) << number;
     const bool is_lone = world.parameters.has_lone_writes && draw(DICE_WRITES, 4) == 0 &&

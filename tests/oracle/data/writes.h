@@ -12,9 +12,9 @@ uint32_t writes_quorum(void);
 
 /* With quorums, half of the writes miss a target. Returns the others. */
 member_set writes_lose_some(member_set targets);
-bool writes_is_acknowledged(const struct owners *owners, member_set accepted);
+bool writes_is_acknowledged(const struct owner_sets *owners, member_set accepted);
 /* The same for a write, which an incomplete owner stores without counting toward the quorum. */
-bool writes_is_acknowledged_for(uint32_t key, const struct owners *owners, member_set accepted);
+bool writes_is_acknowledged_for(uint32_t key, const struct owner_sets *owners, member_set accepted);
 /* Runs the clients, which read only while they write, and then stops them. */
 void writes_run_for(uint64_t ms);
 

@@ -8,15 +8,15 @@ TestSuite(primary, .init = topology_world_begin, .fini = topology_world_end, .ti
 enum { KEYS = 300, STEPS = 40 };
 
 /* Roster indexes, by a walk over the ring's points. */
-struct owners {
+struct owner_indexes {
     size_t count;
     uint16_t indexes[HENGE_ROUTE_OWNERS_MAX];
 };
 
-static struct owners owners_of(const struct topology_record *record, uint64_t hash,
-                               enum henge_ring_which which) {
+static struct owner_indexes owners_of(const struct topology_record *record, uint64_t hash,
+                                      enum henge_ring_which which) {
     const struct henge_ring *ring = henge_view_ring(view(), which);
-    struct owners owners;
+    struct owner_indexes owners;
     owners.count = henge_ring_walk(ring, hash, record->replicas, owners.indexes);
     for (size_t i = 0; i < owners.count; i++) {
         const char *name = henge_ring_name(ring, owners.indexes[i]);
@@ -25,7 +25,7 @@ static struct owners owners_of(const struct topology_record *record, uint64_t ha
     return owners;
 }
 
-static bool is_among(const struct owners *owners, uint32_t index) {
+static bool is_among(const struct owner_indexes *owners, uint32_t index) {
     bool is_found = false;
     for (size_t i = 0; i < owners->count; i++) {
         is_found |= owners->indexes[i] == index;
@@ -36,12 +36,13 @@ static bool is_among(const struct owners *owners, uint32_t index) {
 /* The model watches every epoch, which a node does not. */
 struct key {
     uint64_t hash;
-    struct owners owners;
+    struct owner_indexes owners;
     uint32_t primary; /* a roster index */
     uint64_t token;
 };
 
-static uint32_t naive_primary(const struct topology_record *record, const struct owners *owners) {
+static uint32_t naive_primary(const struct topology_record *record,
+                              const struct owner_indexes *owners) {
     for (int status = TOPOLOGY_UP; status <= TOPOLOGY_CATCHING_UP; status++) {
         for (size_t i = 0; i < owners->count; i++) {
             const struct topology_member *member = &record->members[owners->indexes[i]];
@@ -102,7 +103,7 @@ static void run_history(struct topology_record *record, struct random *random) {
         keys[i] = key_of(record, i % 2 == 0 ? random_u64(random) : edge + i % 3 - 1);
     }
     for (int round = 0; round < STEPS; round++) {
-        const struct owners *owners = &keys[random_below(random, 4)].owners;
+        const struct owner_indexes *owners = &keys[random_below(random, 4)].owners;
         const uint32_t index = owners->indexes[random_below(random, (uint32_t)owners->count)];
         const bool was_up = is_up(record, index);
         const enum topology_status status = (enum topology_status)random_below(random, 3);
@@ -189,7 +190,7 @@ Test(primary, a_source_must_own_the_whole_range) {
         bool is_owner = true;
         for (size_t k = 0; k < count; k++) {
             cr_assert_eq(henge_ring_range_at(ring, (i + k) % count, &last), HENGE_OK);
-            const struct owners owners = owners_of(&record, last.until, HENGE_RING_CURRENT);
+            const struct owner_indexes owners = owners_of(&record, last.until, HENGE_RING_CURRENT);
             is_owner &= is_among(&owners, 0);
             const enum henge_status expected = is_owner ? HENGE_OK : HENGE_STALE;
             cr_assert(henge_view_admit_fetch(view(), first.after, last.until, 1) == expected);
@@ -204,8 +205,9 @@ Test(primary, a_source_must_own_the_whole_range) {
 
 enum reply { SILENT, SUCCEEDED, FAILED };
 
-static bool has_majorities(const struct topology_record *record, const struct owners rings[2],
-                           const uint8_t *replies, bool counts_silent) {
+static bool has_majorities(const struct topology_record *record,
+                           const struct owner_indexes rings[2], const uint8_t *replies,
+                           bool counts_silent) {
     bool has_both = true;
     for (int ring = 0; ring < 2; ring++) {
         size_t votes = 0;
@@ -222,8 +224,8 @@ static bool has_majorities(const struct topology_record *record, const struct ow
 /* Replies come from any member, and some more than once. */
 static bool round_matches(const struct topology_record *record, uint64_t hash,
                           struct henge_quorum *quorum, struct random *random) {
-    const struct owners rings[2] = {owners_of(record, hash, HENGE_RING_CURRENT),
-                                    owners_of(record, hash, HENGE_RING_NEXT)};
+    const struct owner_indexes rings[2] = {owners_of(record, hash, HENGE_RING_CURRENT),
+                                           owners_of(record, hash, HENGE_RING_NEXT)};
     uint8_t replies[32] = {SILENT};
     bool matches = true;
     uint32_t count = 0;

@@ -52,7 +52,7 @@ static struct owner_observation sight_of(const struct world *world, uint32_t slo
 
 void world_publish(struct world *world) {
     struct henge_ring_member members[WORLD_MEMBERS];
-    owners_scan_begin(&world->table.owners);
+    owner_table_scan_begin(&world->table.owners);
     for (uint32_t slot = 0; slot < WORLD_MEMBERS; slot++) {
         const struct world_member *member = &world->members[slot];
         members[slot] = (struct henge_ring_member){.size_bytes = sizeof(members[slot]),
@@ -62,7 +62,7 @@ void world_publish(struct world *world) {
                                                    .ring_state = HENGE_RING_ACTIVE};
         if (member->is_listed) {
             const struct owner_observation sight = sight_of(world, slot);
-            owners_observe(&world->table.owners, &sight, world->now_ns);
+            owner_table_observe(&world->table.owners, &sight, world->now_ns);
         }
     }
     henge_ring_destroy(world->ring);

@@ -43,7 +43,7 @@ struct outlook {
     bool is_any_full;      /* it would miss a rewrite too */
 };
 
-static struct outlook outlook_of(struct henge_shard *shard, const struct owners *owners) {
+static struct outlook outlook_of(struct henge_shard *shard, const struct owner_slots *owners) {
     struct outlook outlook = {.may_check = true};
     for (uint32_t i = 0; i < owners->count; i++) {
         const uint32_t slot = owners->slots[i];
@@ -108,7 +108,7 @@ static void rewritten(struct henge_shard *shard, struct turn *turn, const struct
 
 static void rewrite(struct henge_shard *shard, struct attempt *attempt) {
     const struct henge_record key = record_of(attempt);
-    const struct owners owners = all_owners(shard->view, attempt->hash);
+    const struct owner_slots owners = all_owners(shard->view, attempt->hash);
     if (outlook_of(shard, &owners).is_any_full ||
         !turn_take(shard, &attempt->turn, &key, DUTY_REWRITE, rewritten)) {
         attempt_end(shard, attempt, true);
@@ -203,11 +203,11 @@ static void report(struct henge_shard *shard, struct entry *entry, uint32_t prim
 }
 
 static void review(struct henge_shard *shard, struct entry *entry) {
-    const struct owners owners = all_owners(shard->view, entry->hash);
+    const struct owner_slots owners = all_owners(shard->view, entry->hash);
     const struct outlook outlook = outlook_of(shard, &owners);
     const uint32_t primary = henge_view_primary(shard->view, entry->hash, NULL);
     /* A member that regains a range first drops what it has left of it. */
-    if (!owners_have(&owners, shard->self)) {
+    if (!owner_slots_have(&owners, shard->self)) {
         track_settled(shard, entry, entry->newest);
         return;
     }

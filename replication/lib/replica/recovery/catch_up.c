@@ -74,8 +74,8 @@ static void walk(struct henge_shard *shard, struct task *task) {
     for (uint32_t i = 0; i < RANGES_PER_STEP; i++) {
         const uint64_t first =
             pieces_skip_others(joint_pieces(shard->view), shard->self, catch_up->cursor);
-        const struct owners owners = all_owners(shard->view, first);
-        if (owners_have(&owners, shard->self)) {
+        const struct owner_slots owners = all_owners(shard->view, first);
+        if (owner_slots_have(&owners, shard->self)) {
             /* A co-owner that is heard late counts as absent (announcements.c), so ask them all. */
             (void)witnesses_hear(shard, first);
             const bool has = has_lists(shard, henge_view_primary(shard->view, first, NULL), true);

@@ -39,8 +39,8 @@ static bool is_wanted(const struct henge_shard *shard, const struct requester *r
     if (primary != shard->self || !requester->is_catching_up) {
         return primary == requester->slot;
     }
-    const struct owners owners = all_owners(shard->view, hash);
-    return owners_have(&owners, requester->slot);
+    const struct owner_slots owners = all_owners(shard->view, hash);
+    return owner_slots_have(&owners, requester->slot);
 }
 
 /* A damaged range may have had a committed write, which no rescan can find. */

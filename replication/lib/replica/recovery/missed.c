@@ -180,8 +180,8 @@ static void count_marks(struct missed *missed, struct entry *entry) {
  * It may be even before that, so it does not add to the number of keys. */
 static void count_kept(struct henge_shard *shard, struct kept_tally *kept) {
     struct missed_account *account = kept->account;
-    const struct owners owners = all_owners(shard->view, kept->hash);
-    if (account->state != ACCOUNT_OPEN || !owners_have(&owners, account->slot)) {
+    const struct owner_slots owners = all_owners(shard->view, kept->hash);
+    if (account->state != ACCOUNT_OPEN || !owner_slots_have(&owners, account->slot)) {
         kept_tallies_remove(shard, kept);
     } else if (account->has_evictions || !gap_is_open(&shard->gap) ||
                henge_view_primary(shard->view, kept->hash, NULL) != shard->self) {

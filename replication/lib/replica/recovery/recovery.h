@@ -15,12 +15,12 @@
 #include "replication/lib/replica/tasks/tasks.h"
 
 /* The owners of a key in both rings. */
-struct owners {
+struct owner_slots {
     uint32_t count;
     uint16_t slots[HENGE_QUORUM_SLOTS_MAX];
 };
 
-static inline bool owners_have(const struct owners *owners, uint32_t slot) {
+static inline bool owner_slots_have(const struct owner_slots *owners, uint32_t slot) {
     for (uint32_t i = 0; i < owners->count; i++) {
         if (owners->slots[i] == slot) {
             return true;
@@ -85,7 +85,7 @@ static inline bool may_reveal(struct henge_shard *shard, uint64_t hash) {
 /* --- trust.c --- */
 
 /* The view must have a topology. */
-struct owners all_owners(const struct henge_view *view, uint64_t hash);
+struct owner_slots all_owners(const struct henge_view *view, uint64_t hash);
 /* Returns whether this shard has written the version as the primary with this token, and knows that
  * it has committed. `entry` is the key's, or NULL. */
 bool is_committed_here(const struct henge_shard *shard, const struct entry *entry,

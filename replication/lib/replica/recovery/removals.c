@@ -11,7 +11,7 @@ enum { RECEIPT_MS = 4000 };
 struct removal {
     struct list_link link;
     struct forget forget;
-    struct owners issuers;
+    struct owner_slots issuers;
     uint8_t key[];
 };
 
@@ -20,9 +20,9 @@ static void removal_free(struct henge_shard *shard, struct removal *removal) {
     blocks_release(&shard->blocks, removal, sizeof(*removal) + removal->forget.tombstone.key_bytes);
 }
 
-static struct owners issuers_of(struct henge_shard *shard, uint64_t hash) {
-    const struct owners owners = all_owners(shard->view, hash);
-    struct owners issuers = {.count = 0};
+static struct owner_slots issuers_of(struct henge_shard *shard, uint64_t hash) {
+    const struct owner_slots owners = all_owners(shard->view, hash);
+    struct owner_slots issuers = {.count = 0};
     for (uint32_t i = 0; i < owners.count; i++) {
         if (owners.slots[i] != shard->self) {
             issuers.slots[issuers.count++] = owners.slots[i];
@@ -32,7 +32,7 @@ static struct owners issuers_of(struct henge_shard *shard, uint64_t hash) {
 }
 
 bool removal_begin(struct henge_shard *shard, const struct forget *forget) {
-    const struct owners issuers = issuers_of(shard, forget->tombstone.hash);
+    const struct owner_slots issuers = issuers_of(shard, forget->tombstone.hash);
     const size_t key_bytes = forget->tombstone.key_bytes;
     const bool is_skipped = MUTANT(FORGETS_WITHOUT_RECEIPTS) || MUTANT(FORGETS_ON_QUORUM);
     if (issuers.count == 0 || is_skipped) {

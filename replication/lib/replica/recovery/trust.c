@@ -2,15 +2,15 @@
 #include "replication/lib/replica/network/relay.h"
 #include "replication/lib/replica/recovery/recovery.h"
 
-struct owners all_owners(const struct henge_view *view, uint64_t hash) {
+struct owner_slots all_owners(const struct henge_view *view, uint64_t hash) {
     const struct topology_record *record = &view->topology->record;
-    struct owners owners = {.count = 0};
+    struct owner_slots owners = {.count = 0};
     struct henge_route route;
     for (enum henge_ring_which which = HENGE_RING_CURRENT; which <= HENGE_RING_NEXT; which++) {
         const bool has_route = henge_ring_owners(henge_view_ring(view, which), hash,
                                                  record->replicas, &route) == HENGE_OK;
         for (uint32_t i = 0; has_route && i < route.owners_count; i++) {
-            if (!owners_have(&owners, route.owners[i].slot)) {
+            if (!owner_slots_have(&owners, route.owners[i].slot)) {
                 owners.slots[owners.count++] = route.owners[i].slot;
             }
         }

@@ -121,7 +121,7 @@ SLOW_PATH bool witness_ask(struct henge_shard *shard, struct peer_link *link) {
 }
 
 bool witnesses_hear(struct henge_shard *shard, uint64_t hash) {
-    const struct owners owners = all_owners(shard->view, hash);
+    const struct owner_slots owners = all_owners(shard->view, hash);
     bool has_all = true;
     for (uint32_t i = 0; i < owners.count; i++) {
         const uint32_t slot = owners.slots[i];

@@ -12,12 +12,12 @@ struct step {
 };
 
 /* The owners' letters, in preference order. */
-struct owners {
+struct owner_letters {
     char letters[HENGE_ROUTE_OWNERS_MAX + 1];
 };
 
-static struct owners owners_of(const struct step *step, int ring, uint64_t hash) {
-    struct owners owners = {{0}};
+static struct owner_letters owners_of(const struct step *step, int ring, uint64_t hash) {
+    struct owner_letters owners = {{0}};
     uint16_t slots[HENGE_ROUTE_OWNERS_MAX];
     const size_t count = henge_ring_walk(step->rings[ring], hash, step->after->replicas, slots);
     for (size_t i = 0; i < count; i++) {
@@ -35,7 +35,7 @@ static void require(bool condition, const struct step *step, const char *rule) {
     }
 }
 
-static bool has_new_disk(const struct step *step, const struct owners *owners) {
+static bool has_new_disk(const struct step *step, const struct owner_letters *owners) {
     for (const char *letter = owners->letters; *letter != '\0'; letter++) {
         const char *name = node_of(*letter)->name;
         const struct topology_member *was = topology_record_find(step->before, name);
@@ -66,7 +66,7 @@ static void check_token(const struct step *step, uint64_t hash) {
 
 static void check_hash(const struct step *step, uint64_t hash) {
     const struct topology_record *before = step->before, *after = step->after;
-    struct owners owners[RINGS];
+    struct owner_letters owners[RINGS];
     for (int ring = 0; ring < RINGS; ring++) {
         owners[ring] = owners_of(step, ring, hash);
     }

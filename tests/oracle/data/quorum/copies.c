@@ -9,7 +9,7 @@
 enum { CHECK_MS = 1000, SETTLE_MS = 5000, DEADLINE_MS = 90000 };
 
 /* Each member's owners of every key, and the rings for which they were looked up. */
-static struct owners owners_for[STORES_MAX][KEYS];
+static struct owner_sets owners_for[STORES_MAX][KEYS];
 /* It has been a pending owner since the key's current and next owners last agreed. */
 static bool is_provisional[STORES_MAX][KEYS];
 static uint64_t rings_for[STORES_MAX];
@@ -21,7 +21,7 @@ static bool has_majority(const struct member *member) {
 }
 
 static void look_up(const struct member *member, uint32_t key) {
-    const struct owners owners = view_owners(member, key);
+    const struct owner_sets owners = view_owners(member, key);
     const uint32_t i = member->index;
     if (is_provisional[i][key] && owners.next != owners_for[i][key].next) {
         world.keys[key].kept &= ~set_of(i);
@@ -144,7 +144,7 @@ static bool can_read_all(const struct member *member, member_set up, bool is_ove
         return false;
     }
     for (uint32_t key = 0; key < KEYS && has_majority(member) && has_witnesses(up); key++) {
-        const struct owners owners = view_owners(member, key);
+        const struct owner_sets owners = view_owners(member, key);
         const member_set intact = world.keys[key].kept & owners.current & up;
         if (writes_is_acknowledged(&owners, intact | (up & ~owners.current)) &&
             !requests_read(member, key)) {

@@ -11,7 +11,7 @@ enum { HANDOFF_MS = 12000 }; /* in which a member would hand off its keys and de
 
 static void require_owners(const struct member *member) {
     for (uint32_t key = 0; key < KEYS; key++) {
-        const struct owners owners = view_owners(member, key);
+        const struct owner_sets owners = view_owners(member, key);
         if (set_count(owners.next) < world.parameters.replicas) {
             fail(FAILURE_UNAVAILABLE, "key %u has only the next owners %s", key,
                  text_of_set(owners.next).chars);

@@ -45,7 +45,7 @@ static void judge_quorum(const struct member *coordinator, uint32_t key, member_
 
 bool requests_read(const struct member *coordinator, uint32_t key) {
     const uint64_t hash = world.keys[key].hash;
-    const struct owners owners = view_owners(coordinator, key);
+    const struct owner_sets owners = view_owners(coordinator, key);
     const member_set answered =
         serves(coordinator) ? answering(coordinator, owners.current | owners.next) : 0;
     /* A current owner answers only where it is complete, and a pending one always does. */
@@ -72,7 +72,7 @@ static void delete_some(const struct member *coordinator, uint32_t key) {
     const write_set written =
         state->writes == 0 ? 0 : UINT64_MAX >> (WRITES_PER_KEY - state->writes);
     const write_set records = written & draw_u64(DICE_WRITES);
-    const struct owners owners = view_owners(coordinator, key);
+    const struct owner_sets owners = view_owners(coordinator, key);
     const member_set accepted = answering(coordinator, writes_lose_some(owners.alive));
     if (records == 0 || accepted == 0) {
         return;
@@ -100,7 +100,7 @@ static void collect(const struct member *coordinator, uint32_t key) {
     if (tombstones == 0 || !view_is_settled(coordinator, key)) {
         return;
     }
-    const struct owners owners = view_owners(coordinator, key);
+    const struct owner_sets owners = view_owners(coordinator, key);
     if (answering(coordinator, owners.current) != owners.current || owners.next != owners.current) {
         return;
     }
