@@ -14,7 +14,7 @@
 
 struct membership *membership_create(const struct membership_settings *settings,
                                      const struct membership_observer *observer,
-                                     struct record_store *store, struct memory *memory,
+                                     struct record_pool *pool, struct memory *memory,
                                      uint64_t now_ns) {
     struct membership *membership =
         memory_alloc_zeroed(memory, sizeof(*membership), HENGE_MEMORY_MEMBER);
@@ -22,11 +22,11 @@ struct membership *membership_create(const struct membership_settings *settings,
         return NULL;
     }
     struct node_state *state = &membership->state;
-    bool is_initialized = node_state_init(state, settings, observer, store, memory, now_ns);
+    bool is_initialized = node_state_init(state, settings, observer, pool, memory, now_ns);
     suspicions_init(state);
     challenges_init(&membership->challenges, state);
     gossip_init(&membership->gossip, state);
-    anti_entropy_init(&membership->anti_entropy, memory, store);
+    anti_entropy_init(&membership->anti_entropy, memory, pool);
     broadcasts_init(&membership->broadcasts, state);
     join_init(&membership->join, memory);
     membership->release_check.is_first_start = settings->is_first_start;
@@ -70,7 +70,7 @@ void membership_destroy(struct membership *membership) {
     suspicion_check_deinit(&membership->suspicion_check, state);
     gossip_deinit(&membership->gossip);
     suspicions_deinit(&state->suspicions);
-    record_release(state->store, membership->hidden_choices);
+    record_release(state->record_pool, membership->hidden_choices);
     node_state_deinit(state);
     memory_release(state->memory, membership, sizeof(*membership), HENGE_MEMORY_MEMBER);
 }

@@ -36,7 +36,7 @@ struct owner_list;
 /* Returns NULL if out of memory, or if `self` exceeds a limit or does not fit in one datagram. */
 struct membership *membership_create(const struct membership_settings *settings,
                                      const struct membership_observer *observer,
-                                     struct record_store *store, struct memory *memory,
+                                     struct record_pool *pool, struct memory *memory,
                                      uint64_t now_ns);
 void membership_destroy(struct membership *membership);
 

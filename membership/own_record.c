@@ -25,20 +25,20 @@ static bool is_held(const struct membership *membership) {
 /* Builds the record that shows this node's place. The caller must adopt it. Returns NULL if out of
  * memory. */
 static struct record *record_in_place(struct membership *membership, struct record_fields *fields) {
-    struct record_store *store = membership->state.store;
+    struct record_pool *pool = membership->state.record_pool;
     const bool hides_choices = place_hides_choices(&membership->place, fields);
-    struct record *hidden = hides_choices ? record_store_get(store, fields) : NULL;
+    struct record *hidden = hides_choices ? record_pool_get(pool, fields) : NULL;
     if (hides_choices && hidden == NULL) {
         return NULL;
     }
     place_follow_weight(&membership->place, &membership->state, fields);
     place_apply(&membership->place, is_held(membership), fields);
-    struct record *record = record_store_get(store, fields);
+    struct record *record = record_pool_get(pool, fields);
     if (record == NULL) {
-        record_release(store, hidden);
+        record_release(pool, hidden);
         return NULL;
     }
-    record_release(store, membership->hidden_choices);
+    record_release(pool, membership->hidden_choices);
     membership->hidden_choices = hidden;
     return record;
 }
@@ -74,7 +74,7 @@ bool own_record_create(struct membership *membership, const struct membership_se
     }
     uint32_t slot = table_take(&state->table, record);
     if (slot == NO_SLOT) {
-        record_release(state->store, record);
+        record_release(state->record_pool, record);
         return false;
     }
     ASSERT(slot == 0);
@@ -230,7 +230,7 @@ static enum henge_status set_payload(struct membership *membership,
     /* put_payload may replace this record while `fields` still points into it. */
     record_retain(before);
     enum henge_status status = put_payload(membership, fields);
-    record_release(membership->state.store, before);
+    record_release(membership->state.record_pool, before);
     return status;
 }
 

@@ -318,7 +318,7 @@ struct merge_result membership_apply(struct membership *membership, const struct
     /* The fields point into the stored record, so retain it while they are in use. */
     (void)record_retain(update->known);
     struct merge_result result = merge_received(membership, update, fields, origin, incoming);
-    record_release(membership->state.store, update->known);
+    record_release(membership->state.record_pool, update->known);
     return result;
 }
 

@@ -72,7 +72,7 @@ static uint32_t probe_encode(const struct packet *set) {
 }
 
 /* As incoming_check and incoming_next do. */
-static uint32_t gossip_decode(const struct packet *set, struct record_store *store) {
+static uint32_t gossip_decode(const struct packet *set, struct record_pool *pool) {
     struct message_header head;
     struct update update;
     struct record_fields fields;
@@ -81,7 +81,7 @@ static uint32_t gossip_decode(const struct packet *set, struct record_store *sto
         (void)message_header_get(&reader, &head);
         const uint16_t count = bytes_get_u16(&reader);
         for (uint16_t at = 0; at < count; at++) {
-            findings.failures += !wire_update_check(&reader, store, &update);
+            findings.failures += !wire_update_check(&reader, pool, &update);
             if (update.encoded != NULL && update.known == NULL) {
                 struct bytes_reader record = bytes_reader_of(update.encoded, update.encoded_bytes);
                 findings.failures += !record_decode(&record, &fields);
@@ -96,7 +96,7 @@ static uint32_t gossip_decode_new(const struct packet *set) {
 }
 
 static uint32_t gossip_decode_known(const struct packet *set) {
-    return gossip_decode(set, world.store);
+    return gossip_decode(set, world.record_pool);
 }
 
 static uint32_t gossip_encode(bool is_full) {

@@ -54,7 +54,7 @@ static struct membership *node_create(struct wire_world *world, uint32_t number)
                                                  .wall_ms = GENERATION};
     const struct membership_observer no_observer = {0};
     struct membership *node =
-        membership_create(&settings, &no_observer, world->store, &world->memory, NS_PER_S);
+        membership_create(&settings, &no_observer, world->record_pool, &world->memory, NS_PER_S);
     for (uint32_t i = 0; i < MEMBERS && node != NULL; i++) {
         const struct record_fields fields = fields_of(i, name);
         uint8_t encoded[RECORD_ENCODED_BYTES_MAX];
@@ -91,8 +91,8 @@ static void probes_make(struct packet *set, uint8_t type) {
 
 bool wire_world_create(struct wire_world *world) {
     memory_init(&world->memory, NULL);
-    world->store = record_store_create(&world->memory);
-    if (world->store == NULL) {
+    world->record_pool = record_pool_create(&world->memory);
+    if (world->record_pool == NULL) {
         return false;
     }
     world->quiet = node_create(world, MEMBERS);
@@ -105,8 +105,8 @@ bool wire_world_create(struct wire_world *world) {
 void wire_world_destroy(struct wire_world *world) {
     membership_destroy(world->quiet);
     membership_destroy(world->busy);
-    if (world->store != NULL) {
-        record_store_destroy(world->store);
+    if (world->record_pool != NULL) {
+        record_pool_destroy(world->record_pool);
     }
 }
 

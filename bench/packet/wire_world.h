@@ -23,7 +23,7 @@ struct packet {
 
 struct wire_world {
     struct memory memory;
-    struct record_store *store;
+    struct record_pool *record_pool;
     struct membership *quiet; /* hears what it knows */
     struct membership *busy;  /* hears news */
     struct packet sets[KINDS][PACKETS];

@@ -106,10 +106,10 @@ struct managed_node *managed_node_of_record(const struct topology_record *record
     }
     memory_init(&node->memory, NULL);
     node->commons = (struct gossip_commons){.memory = &node->memory,
-                                            .store = record_store_create(&node->memory),
+                                            .record_pool = record_pool_create(&node->memory),
                                             .rings = ring_cache_create(&node->memory),
                                             .epochs = epoch_domain_create(&node->memory, 1)};
-    if (node->commons.store != NULL && node->commons.rings != NULL &&
+    if (node->commons.record_pool != NULL && node->commons.rings != NULL &&
         node->commons.epochs != NULL) {
         node->gossip = gossip_create(node);
     }
@@ -153,8 +153,8 @@ void managed_node_destroy(struct managed_node *node) {
     if (node->gossip != NULL) {
         gossip_node_destroy(node->gossip);
     }
-    if (node->commons.store != NULL) {
-        record_store_destroy(node->commons.store);
+    if (node->commons.record_pool != NULL) {
+        record_pool_destroy(node->commons.record_pool);
     }
     ring_cache_destroy(node->commons.rings);
     live_status_deinit(&node->live_status, &node->memory);

@@ -5,15 +5,16 @@
 
 bool runtime_tables_create(struct henge_runtime *runtime) {
     struct memory *memory = &runtime->memory;
-    runtime->store = record_store_create(memory);
+    runtime->record_pool = record_pool_create(memory);
     runtime->peer_interning = peer_interning_create(memory);
     runtime->rings = ring_cache_create(memory);
-    return runtime->store != NULL && runtime->peer_interning != NULL && runtime->rings != NULL;
+    return runtime->record_pool != NULL && runtime->peer_interning != NULL &&
+           runtime->rings != NULL;
 }
 
 void runtime_tables_destroy(struct henge_runtime *runtime) {
-    if (runtime->store == NULL || runtime->store->memory == &runtime->memory) {
-        record_store_destroy(runtime->store);
+    if (runtime->record_pool == NULL || runtime->record_pool->memory == &runtime->memory) {
+        record_pool_destroy(runtime->record_pool);
         ring_cache_destroy(runtime->rings);
         peer_interning_destroy(runtime->peer_interning);
     }
@@ -22,7 +23,7 @@ void runtime_tables_destroy(struct henge_runtime *runtime) {
 /* The budget for rings is that of one process, so it would make the members wait for each other. */
 void runtime_tables_borrow(struct henge_runtime *runtime, const struct henge_runtime *lender) {
     runtime_tables_destroy(runtime);
-    runtime->store = lender->store;
+    runtime->record_pool = lender->record_pool;
     runtime->peer_interning = lender->peer_interning;
     runtime->rings = lender->rings;
     runtime->rings->has_budget = false;

@@ -277,7 +277,7 @@ void gossip_node_events_flush(struct gossip_node *node) {
 
 void gossip_events_drop(struct gossip_node *node) {
     for (uint32_t index = 0; index < node->events.count; index++) {
-        record_release(node->store, node->events.pending[index].record);
+        record_release(node->record_pool, node->events.pending[index].record);
     }
     node->events.number += node->events.count;
     node->events.count = 0;

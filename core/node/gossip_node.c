@@ -144,7 +144,7 @@ static bool parts_init(struct gossip_node *node, struct epoch_domain *epochs) {
                                        .members_max = members_max,
                                        .ring_points_max = settings->ring_points_max,
                                        .has_compact_rings = settings->has_compact_rings};
-    const struct view_pools pools = {node->memory, node->store, node->ring_cache};
+    const struct view_pools pools = {node->memory, node->record_pool, node->ring_cache};
     publication_init(&node->publication, &timing);
     view_set_init(&node->views, &limits, &pools, epochs, &node->counters.views);
     slot_map_init(&node->slots, node->memory, &node->ring_cache->slots, members_max);
@@ -168,7 +168,7 @@ struct gossip_node *gossip_node_create(const struct gossip_node_settings *settin
     node->settings = *settings;
     node->hooks = *hooks;
     node->memory = memory;
-    node->store = commons->store;
+    node->record_pool = commons->record_pool;
     node->ring_cache = commons->rings;
     node->live_status = live_status;
     node->now_ns = now_ns;
@@ -192,7 +192,7 @@ struct gossip_node *gossip_node_create(const struct gossip_node_settings *settin
                                            .on_convergence = on_convergence};
     if (parts_init(node, commons->epochs)) {
         node->membership =
-            membership_create(&settings->membership, &observer, node->store, memory, now_ns);
+            membership_create(&settings->membership, &observer, node->record_pool, memory, now_ns);
     }
     node->settings.ring_roles = NULL; /* these were only borrowed for creation */
     node->settings.membership.self = NULL;

@@ -88,7 +88,7 @@ struct pending_event {
 /* What the nodes of one gossip thread share. */
 struct gossip_commons {
     struct memory *memory;
-    struct record_store *store;
+    struct record_pool *record_pool;
     struct ring_cache *rings;
     struct epoch_domain *epochs;
 };
@@ -110,7 +110,7 @@ struct gossip_node {
     struct gossip_node_settings settings;
     struct gossip_node_hooks hooks;
     struct memory *memory;
-    struct record_store *store;
+    struct record_pool *record_pool;
     struct ring_cache *ring_cache;
     struct membership *membership;
     struct live_status *live_status;

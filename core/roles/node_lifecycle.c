@@ -154,8 +154,8 @@ static void env_init(struct henge_node *node) {
 enum henge_status node_begin(struct henge_node *node, uint64_t now_ns) {
     struct henge_runtime *runtime = node->runtime;
     const struct tokens *tokens = &node->files.tokens;
-    const struct gossip_commons commons = {.memory = runtime->store->memory,
-                                           .store = runtime->store,
+    const struct gossip_commons commons = {.memory = runtime->record_pool->memory,
+                                           .record_pool = runtime->record_pool,
                                            .rings = runtime->rings,
                                            .epochs = runtime->epochs};
     struct record_fields self;

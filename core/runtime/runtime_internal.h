@@ -95,7 +95,7 @@ struct henge_runtime {
 
     struct shared_keys keys;               /* any thread */
     struct memory memory;                  /* any thread */
-    struct record_store *store;            /* gossip thread, or any thread once it has exited */
+    struct record_pool *record_pool;       /* gossip thread, or any thread once it has exited */
     struct ring_cache *rings;              /* likewise */
     struct peer_interning *peer_interning; /* detector thread, or any thread once it has exited */
     struct thread_group threads;

@@ -40,13 +40,13 @@ struct henge_follower {
     int error; /* errno, for HENGE_SYSTEM */
 
     struct memory memory;
-    struct record_store *store;
+    struct record_pool *record_pool;
     char path[PATH_MAX];
 };
 
 static void follower_free(struct henge_follower *follower) {
     struct memory bare;
-    record_store_destroy(follower->store);
+    record_pool_destroy(follower->record_pool);
     memory_init(&bare, &follower->memory.allocator);
     memory_release(&bare, follower, sizeof(*follower), HENGE_MEMORY_CORE);
 }
@@ -65,9 +65,9 @@ enum henge_status henge_follower_create(const char *path, const struct henge_all
     }
     view_disk_resolve(path, follower->path);
     memory_init(&follower->memory, allocator);
-    follower->store = record_store_create(&follower->memory);
-    if (follower->store != NULL) {
-        follower->current = view_snapshot_create_empty(follower->store);
+    follower->record_pool = record_pool_create(&follower->memory);
+    if (follower->record_pool != NULL) {
+        follower->current = view_snapshot_create_empty(follower->record_pool);
     }
     if (follower->current == NULL) {
         follower_free(follower);
@@ -85,7 +85,7 @@ static void free_unpinned(struct henge_follower *follower, struct view_snapshot 
             link = &snapshot->older;
         } else {
             *link = snapshot->older;
-            view_snapshot_destroy(follower->store, snapshot);
+            view_snapshot_destroy(follower->record_pool, snapshot);
         }
     }
 }
@@ -141,8 +141,8 @@ static enum henge_status load_section(struct henge_follower *follower, int fd,
     }
     enum henge_status status = read_at(follower, fd, view_file_offset(header, index), bytes, size);
     if (status == HENGE_OK) {
-        status =
-            view_section_decode(follower->store, header, index, bytes, &snapshot->sections[index]);
+        status = view_section_decode(follower->record_pool, header, index, bytes,
+                                     &snapshot->sections[index]);
     }
     memory_release(&follower->memory, bytes, size, HENGE_MEMORY_RING);
     return status;
@@ -173,7 +173,7 @@ static enum henge_status load_view(struct henge_follower *follower, int fd,
         status = view_snapshot_finish(&follower->memory, snapshot, state, follower->current);
     }
     if (status != HENGE_OK) {
-        view_snapshot_destroy(follower->store, snapshot);
+        view_snapshot_destroy(follower->record_pool, snapshot);
         return status;
     }
     view_extension_apply(extension, snapshot->view, &snapshot->live_status);

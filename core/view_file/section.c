@@ -10,7 +10,7 @@ static size_t slots_bytes(uint32_t slots, uint32_t members) {
     return sizeof(struct view_slots) + ((size_t)slots + members) * sizeof(uint16_t);
 }
 
-static enum henge_status decode_member(struct record_store *store, struct bytes_reader *reader,
+static enum henge_status decode_member(struct record_pool *pool, struct bytes_reader *reader,
                                        struct view_member *member) {
     struct record_fields fields;
     member->shown_slot = bytes_get_u16(reader);
@@ -20,11 +20,11 @@ static enum henge_status decode_member(struct record_store *store, struct bytes_
         return HENGE_CORRUPT;
     }
     struct record *record =
-        record_store_get_decoded(store, &fields, encoded, (size_t)(reader->at - encoded));
+        record_pool_get_decoded(pool, &fields, encoded, (size_t)(reader->at - encoded));
     member->record = record;
     if (record != NULL && record->held_generation != generation) {
-        member->record = record_store_get_later(store, record, generation);
-        record_release(store, record);
+        member->record = record_pool_get_later(pool, record, generation);
+        record_release(pool, record);
     }
     return member->record != NULL ? HENGE_OK : HENGE_NO_MEMORY;
 }
@@ -56,17 +56,17 @@ static enum henge_status index_members(struct memory *memory, struct view_sectio
     return HENGE_OK;
 }
 
-static enum henge_status decode_members(struct record_store *store, struct bytes_reader *reader,
+static enum henge_status decode_members(struct record_pool *pool, struct bytes_reader *reader,
                                         uint32_t count, struct view_section *section) {
     struct view_member *members =
-        memory_alloc_array(store->memory, count, sizeof(*members), HENGE_MEMORY_MEMBER);
+        memory_alloc_array(pool->memory, count, sizeof(*members), HENGE_MEMORY_MEMBER);
     if (members == NULL) {
         return HENGE_NO_MEMORY;
     }
     section->members = members;
     section->members_count = count;
     for (uint32_t i = 0; i < count; i++) {
-        const enum henge_status status = decode_member(store, reader, &members[i]);
+        const enum henge_status status = decode_member(pool, reader, &members[i]);
         if (status != HENGE_OK) {
             return status;
         }
@@ -74,17 +74,17 @@ static enum henge_status decode_members(struct record_store *store, struct bytes
             return HENGE_CORRUPT;
         }
     }
-    return bytes_left(reader) == 0 ? index_members(store->memory, section) : HENGE_CORRUPT;
+    return bytes_left(reader) == 0 ? index_members(pool->memory, section) : HENGE_CORRUPT;
 }
 
-static void members_free(struct record_store *store, struct view_section *section) {
+static void members_free(struct record_pool *pool, struct view_section *section) {
     for (uint32_t i = 0; i < section->members_count; i++) {
-        record_release(store, section->members[i].record);
+        record_release(pool, section->members[i].record);
     }
-    memory_release(store->memory, section->members,
+    memory_release(pool->memory, section->members,
                    section->members_count * sizeof(*section->members), HENGE_MEMORY_MEMBER);
     if (section->slots != NULL) {
-        memory_release(store->memory, section->slots,
+        memory_release(pool->memory, section->slots,
                        slots_bytes(section->slots->slots, section->members_count),
                        HENGE_MEMORY_MEMBER);
     }
@@ -113,7 +113,7 @@ static enum henge_status index_roster(struct memory *memory, struct bytes_reader
                : HENGE_NO_MEMORY;
 }
 
-static enum henge_status decode_topology(struct record_store *store, struct bytes_reader *reader,
+static enum henge_status decode_topology(struct record_pool *pool, struct bytes_reader *reader,
                                          struct view_section *section) {
     const size_t slots_size = bytes_get_u16(reader) * sizeof(uint16_t);
     const uint8_t *slots = bytes_get(reader, slots_size);
@@ -121,20 +121,20 @@ static enum henge_status decode_topology(struct record_store *store, struct byte
         return HENGE_CORRUPT;
     }
     struct view_topology *topology =
-        memory_alloc_zeroed(store->memory, sizeof(*topology), HENGE_MEMORY_RING);
+        memory_alloc_zeroed(pool->memory, sizeof(*topology), HENGE_MEMORY_RING);
     if (topology == NULL) {
         return HENGE_NO_MEMORY;
     }
     section->topology = topology;
     /* Only gossip needs the blob's cluster ID and epoch. */
-    topology->blob = topology_blob_get(store, 0, 0, reader->at, bytes_left(reader));
+    topology->blob = topology_blob_get(pool, 0, 0, reader->at, bytes_left(reader));
     if (topology->blob == NULL) {
         return HENGE_NO_MEMORY;
     }
     const enum henge_status status = topology_record_decode(
-        store->memory, topology->blob->bytes, topology->blob->size, &topology->record);
+        pool->memory, topology->blob->bytes, topology->blob->size, &topology->record);
     return status == HENGE_OK
-               ? index_roster(store->memory, bytes_reader_of(slots, slots_size), topology)
+               ? index_roster(pool->memory, bytes_reader_of(slots, slots_size), topology)
                : status;
 }
 
@@ -160,12 +160,12 @@ static struct view_section *section_create(struct memory *memory, struct section
     return section;
 }
 
-enum henge_status view_section_decode(struct record_store *store,
+enum henge_status view_section_decode(struct record_pool *pool,
                                       const struct view_file_header *header, size_t index,
                                       const uint8_t *bytes, struct view_section **section_out) {
     const struct section_id id = header->sections[index];
     struct bytes_reader reader = bytes_reader_of(bytes, id.size);
-    struct view_section *section = section_create(store->memory, id);
+    struct view_section *section = section_create(pool->memory, id);
     *section_out = section;
     if (section == NULL) {
         return HENGE_NO_MEMORY;
@@ -174,32 +174,32 @@ enum henge_status view_section_decode(struct record_store *store,
         return HENGE_CORRUPT;
     }
     if (index == SECTION_MEMBERS) {
-        return decode_members(store, &reader, header->members_count, section);
+        return decode_members(pool, &reader, header->members_count, section);
     }
     if (index == SECTION_TOPOLOGY) {
-        return decode_topology(store, &reader, section);
+        return decode_topology(pool, &reader, section);
     }
     const char *role = bytes_get_text(&reader, sizeof(section->role));
     memcpy(section->role, role, strlen(role) + 1);
-    return ring_load_with_slots(store->memory, &reader, &section->ring);
+    return ring_load_with_slots(pool->memory, &reader, &section->ring);
 }
 
-struct view_section *view_section_create_empty(struct record_store *store) {
+struct view_section *view_section_create_empty(struct record_pool *pool) {
     const struct ring_parameters parameters = {0};
-    struct view_section *section = section_create(store->memory, (struct section_id){0});
-    if (section == NULL || index_members(store->memory, section) != HENGE_OK ||
-        ring_build(store->memory, &parameters, NULL, 0, &section->ring) != HENGE_OK) {
-        view_section_release(store, section);
+    struct view_section *section = section_create(pool->memory, (struct section_id){0});
+    if (section == NULL || index_members(pool->memory, section) != HENGE_OK ||
+        ring_build(pool->memory, &parameters, NULL, 0, &section->ring) != HENGE_OK) {
+        view_section_release(pool, section);
         return NULL;
     }
     return section;
 }
 
-void view_section_release(struct record_store *store, struct view_section *section) {
+void view_section_release(struct record_pool *pool, struct view_section *section) {
     if (section != NULL && --section->references == 0) {
-        members_free(store, section);
-        topology_free(store->memory, section->topology);
-        ring_destroy(store->memory, section->ring);
-        memory_release(store->memory, section, sizeof(*section), HENGE_MEMORY_CORE);
+        members_free(pool, section);
+        topology_free(pool->memory, section->topology);
+        ring_destroy(pool->memory, section->ring);
+        memory_release(pool->memory, section, sizeof(*section), HENGE_MEMORY_CORE);
     }
 }

@@ -29,12 +29,12 @@ struct view_section {
 
 /* Verifies and decodes the untrusted bytes of the header's section `index`. The caller releases
  * *section_out even after a failure: HENGE_CORRUPT, HENGE_UNSUPPORTED or HENGE_NO_MEMORY. */
-enum henge_status view_section_decode(struct record_store *store,
+enum henge_status view_section_decode(struct record_pool *pool,
                                       const struct view_file_header *header, size_t index,
                                       const uint8_t *bytes, struct view_section **section_out);
 /* Returns a section with no members and an empty ring, or NULL if out of memory. */
-struct view_section *view_section_create_empty(struct record_store *store);
+struct view_section *view_section_create_empty(struct record_pool *pool);
 /* NULL is ignored. */
-void view_section_release(struct record_store *store, struct view_section *section);
+void view_section_release(struct record_pool *pool, struct view_section *section);
 
 #endif

@@ -212,21 +212,20 @@ enum henge_status view_snapshot_finish(struct memory *memory, struct view_snapsh
                                                                                    : HENGE_CORRUPT;
 }
 
-struct view_snapshot *view_snapshot_create_empty(struct record_store *store) {
+struct view_snapshot *view_snapshot_create_empty(struct record_pool *pool) {
     struct view_snapshot *snapshot =
-        memory_alloc_zeroed(store->memory, sizeof(*snapshot), HENGE_MEMORY_CORE);
+        memory_alloc_zeroed(pool->memory, sizeof(*snapshot), HENGE_MEMORY_CORE);
     if (snapshot == NULL) {
         return NULL;
     }
-    struct view_section *empty = view_section_create_empty(store);
+    struct view_section *empty = view_section_create_empty(pool);
     if (empty != NULL) {
         empty->references++;
         snapshot->sections[SECTION_MEMBERS] = snapshot->sections[SECTION_RINGS] = empty;
     }
-    if (empty == NULL || !add_members(store->memory, snapshot) ||
-        !add_rings(store->memory, snapshot, NULL) ||
-        !add_endpoints(store->memory, snapshot, NULL)) {
-        view_snapshot_destroy(store, snapshot);
+    if (empty == NULL || !add_members(pool->memory, snapshot) ||
+        !add_rings(pool->memory, snapshot, NULL) || !add_endpoints(pool->memory, snapshot, NULL)) {
+        view_snapshot_destroy(pool, snapshot);
         return NULL;
     }
     return snapshot;
@@ -236,8 +235,8 @@ void view_snapshot_update_nearby_table(struct memory *memory, struct view_snapsh
     view_nearby_update(memory, &snapshot->sections[SECTION_RINGS]->nearby_tables, snapshot->view);
 }
 
-void view_snapshot_destroy(struct record_store *store, struct view_snapshot *snapshot) {
-    struct memory *memory = store->memory;
+void view_snapshot_destroy(struct record_pool *pool, struct view_snapshot *snapshot) {
+    struct memory *memory = pool->memory;
     if (snapshot->view != NULL) {
         view_nearby_detach(memory, &snapshot->sections[SECTION_RINGS]->nearby_tables,
                            snapshot->view);
@@ -248,7 +247,7 @@ void view_snapshot_destroy(struct record_store *store, struct view_snapshot *sna
         ring_destroy(memory, snapshot->rings[i].ring);
     }
     for (size_t i = 0; i < VIEW_FILE_SECTIONS; i++) {
-        view_section_release(store, snapshot->sections[i]);
+        view_section_release(pool, snapshot->sections[i]);
     }
     live_status_deinit(&snapshot->live_status, memory);
     memory_release(memory, snapshot->view, view_bytes(snapshot->header.members_count),

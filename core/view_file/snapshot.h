@@ -30,10 +30,10 @@ struct view_snapshot *view_snapshot_begin(struct memory *memory,
 enum henge_status view_snapshot_finish(struct memory *memory, struct view_snapshot *snapshot,
                                        const uint8_t *state, const struct view_snapshot *before);
 /* Returns view 0, which has no members, or NULL if out of memory. */
-struct view_snapshot *view_snapshot_create_empty(struct record_store *store);
+struct view_snapshot *view_snapshot_create_empty(struct record_pool *pool);
 /* As view_nearby_update, for a finished snapshot. */
 void view_snapshot_update_nearby_table(struct memory *memory, struct view_snapshot *snapshot);
 /* It need not be finished. */
-void view_snapshot_destroy(struct record_store *store, struct view_snapshot *snapshot);
+void view_snapshot_destroy(struct record_pool *pool, struct view_snapshot *snapshot);
 
 #endif

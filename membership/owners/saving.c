@@ -185,7 +185,7 @@ static bool restore(struct owners *owners, struct update update, struct record_f
         update.liveness =
             (struct liveness){fields->generation, VERSION_OF_RESTORED, .status = HENGE_DEAD};
     }
-    update.known = record_store_get(state->store, fields);
+    update.known = record_pool_get(state->record_pool, fields);
     if (update.known == NULL) {
         return false;
     }
@@ -193,7 +193,7 @@ static bool restore(struct owners *owners, struct update update, struct record_f
         stray_restored(owners, update.known);
     }
     const struct merge_result result = merge_update(state, &update, fields, MERGE_SYNC, 0);
-    record_release(state->store, update.known);
+    record_release(state->record_pool, update.known);
     struct missing_member *entry = missing_find(&state->owners->missing, update.name_hash);
     if (entry != NULL) {
         struct missing_member restored = *entry;

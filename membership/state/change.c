@@ -99,7 +99,7 @@ void change_member(struct node_state *state, uint32_t slot, const struct livenes
                                    after->status, after->is_removed};
     ASSERT(changed.record != NULL && changed.record->held_generation == after->generation);
     table_member_set(table, slot, &changed);
-    record_release(state->store, record);
+    record_release(state->record_pool, record);
     report.is_evicted =
         after->status == HENGE_LEFT && leave_proof_of(state, slot).kind == PROOF_EVICTED;
     table_count(table, slot);
@@ -118,7 +118,7 @@ void change_member(struct node_state *state, uint32_t slot, const struct livenes
         forgetting_plan(state, after->status >= HENGE_DEAD);
     }
     notify_observer(state, &report);
-    record_release(state->store, replaced);
+    record_release(state->record_pool, replaced);
 }
 
 void change_death_age(struct node_state *state, uint32_t slot, uint64_t age_ns) {

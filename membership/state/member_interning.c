@@ -5,10 +5,10 @@
 #include "membership/state/member_interning.h"
 #include "base/assert.h"
 
-bool member_interning_reserve(struct record_store *store, uint32_t count) {
-    struct member_interning *members = &store->members;
+bool member_interning_reserve(struct record_pool *pool, uint32_t count) {
+    struct member_interning *members = &pool->members;
     while (members->capacity < MEMBER_ID_FIRST + members->used + count) {
-        if (!memory_grow_array(store->memory, &members->all, &members->capacity, members->capacity,
+        if (!memory_grow_array(pool->memory, &members->all, &members->capacity, members->capacity,
                                MEMBER_ID_MAX, sizeof(*members->all), HENGE_MEMORY_MEMBER)) {
             return false;
         }
@@ -33,8 +33,8 @@ static uint32_t add(struct member_interning *members, const struct member *membe
     return id;
 }
 
-uint32_t member_intern(struct record_store *store, const struct member *member) {
-    struct interned_member *all = store->members.all;
+uint32_t member_intern(struct record_pool *pool, const struct member *member) {
+    struct interned_member *all = pool->members.all;
     for (uint32_t id = member->record->first_member; id != MEMBER_ID_NONE; id = all[id].next) {
         const struct member *held = &all[id].member;
         if (held->version == member->version && held->status == member->status &&
@@ -43,11 +43,11 @@ uint32_t member_intern(struct record_store *store, const struct member *member) 
             return id;
         }
     }
-    return add(&store->members, member);
+    return add(&pool->members, member);
 }
 
-static void drop(struct record_store *store, uint32_t id) {
-    struct member_interning *members = &store->members;
+static void drop(struct record_pool *pool, uint32_t id) {
+    struct member_interning *members = &pool->members;
     struct record *record = members->all[id].member.record;
     uint32_t *link = &record->first_member;
     while (*link != id) {
@@ -57,15 +57,15 @@ static void drop(struct record_store *store, uint32_t id) {
     members->all[id] = (struct interned_member){.next = members->free_first};
     members->free_first = id;
     members->used--;
-    record_release(store, record);
+    record_release(pool, record);
 }
 
-void member_id_release(struct record_store *store, uint32_t id) {
+void member_id_release(struct record_pool *pool, uint32_t id) {
     if (id < MEMBER_ID_FIRST) {
         return;
     }
-    ASSERT(store->members.all[id].references > 0);
-    if (--store->members.all[id].references == 0) {
-        drop(store, id);
+    ASSERT(pool->members.all[id].references > 0);
+    if (--pool->members.all[id].references == 0) {
+        drop(pool, id);
     }
 }

@@ -8,7 +8,7 @@
  * Every node knows every other. When many run in one process (a runtime or a simulation), each pair
  * of nodes needs only a 4-byte ID. An interned member is immutable, so a node that applies an
  * update switches to another ID. Interned members are reference-counted, and each retains its
- * record. They belong to the thread that owns the record store. */
+ * record. They belong to the thread that owns the record pool. */
 #ifndef MEMBERSHIP_STATE_MEMBER_INTERNING_H
 #define MEMBERSHIP_STATE_MEMBER_INTERNING_H
 
@@ -25,19 +25,19 @@ struct interned_member {
 };
 
 /* Reserves memory for the next `count` calls to member_intern. Returns false on failure. */
-bool member_interning_reserve(struct record_store *store, uint32_t count);
+bool member_interning_reserve(struct record_pool *pool, uint32_t count);
 /* Returns the ID of this member and adds a reference. An entry must have been reserved. */
-uint32_t member_intern(struct record_store *store, const struct member *member);
+uint32_t member_intern(struct record_pool *pool, const struct member *member);
 /* IDs without a record are ignored. */
-void member_id_release(struct record_store *store, uint32_t id);
+void member_id_release(struct record_pool *pool, uint32_t id);
 
-static inline void member_id_retain(struct record_store *store, uint32_t id) {
-    store->members.all[id].references++;
+static inline void member_id_retain(struct record_pool *pool, uint32_t id) {
+    pool->members.all[id].references++;
 }
 
 /* Valid until the next member_interning_reserve, as long as the ID is referenced. */
-static inline const struct member *member_of_id(const struct record_store *store, uint32_t id) {
-    return &store->members.all[id].member;
+static inline const struct member *member_of_id(const struct record_pool *pool, uint32_t id) {
+    return &pool->members.all[id].member;
 }
 
 #endif

@@ -89,14 +89,14 @@ static struct record *record_after(struct node_state *state, struct record *befo
     } else if (update->known != NULL) {
         record = record_retain(update->known);
     } else {
-        record =
-            record_store_get_decoded(state->store, fields, update->encoded, update->encoded_bytes);
+        record = record_pool_get_decoded(state->record_pool, fields, update->encoded,
+                                         update->encoded_bytes);
     }
     if (record == NULL || record->held_generation == generation) {
         return record;
     }
-    struct record *later = record_store_get_later(state->store, record, generation);
-    record_release(state->store, record);
+    struct record *later = record_pool_get_later(state->record_pool, record, generation);
+    record_release(state->record_pool, record);
     return later;
 }
 
@@ -194,7 +194,7 @@ static struct merge_result no_slot(struct node_state *state) {
 
 /* Reserves the memory that change_member needs. Invalidates pointers to members. */
 static bool reserve(struct node_state *state, const struct liveness *after, uint32_t members) {
-    return member_interning_reserve(state->store, members) &&
+    return member_interning_reserve(state->record_pool, members) &&
            (after->status != HENGE_SUSPECT || suspicions_reserve(&state->suspicions));
 }
 
@@ -212,7 +212,7 @@ static struct merge_result admit(struct node_state *state, const struct update *
     }
     const uint32_t slot = table_take(&state->table, record);
     if (slot == NO_SLOT) {
-        record_release(state->store, record);
+        record_release(state->record_pool, record);
         return no_slot(state);
     }
     const struct merge_result result = {.outcome = MERGE_CHANGED,

@@ -53,12 +53,12 @@ void node_state_reconfigure(struct node_state *state, const struct membership_se
 }
 
 bool node_state_init(struct node_state *state, const struct membership_settings *settings,
-                     const struct membership_observer *observer, struct record_store *store,
+                     const struct membership_observer *observer, struct record_pool *pool,
                      struct memory *memory, uint64_t now_ns) {
     *state =
         (struct node_state){.settings = settings_of(settings),
                             .observer = *observer,
-                            .store = store,
+                            .record_pool = pool,
                             .memory = memory,
                             .random = random_of_seed(settings->random_seed),
                             .now_ns = now_ns,
@@ -68,7 +68,7 @@ bool node_state_init(struct node_state *state, const struct membership_settings 
                             .isolation = {.received_ns = now_ns},
                             .replies = token_bucket_of(REPLY_PACKETS_PER_S, REPLY_PACKETS_BURST),
                             .notices = token_bucket_of(NOTICES_PER_S, NOTICES_BURST)};
-    table_init(&state->table, memory, store, settings->members_max, now_ns);
+    table_init(&state->table, memory, pool, settings->members_max, now_ns);
     state->table.expected = settings->slots_expected;
     state->table.is_zone_blind = !state->settings.profile->is_zone_aware;
     uint32_t tombstones_max = settings->members_max * 2;

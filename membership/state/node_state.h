@@ -99,7 +99,7 @@ struct table_listener {
 struct node_state {
     struct membership_settings settings; /* without .self, which becomes slot 0 */
     struct membership_observer observer;
-    struct record_store *store;
+    struct record_pool *record_pool;
     struct memory *memory;
     struct random random;
     /* Valid during the current call. */
@@ -137,7 +137,7 @@ struct node_state {
 /* Initializes the state without slot 0, which own_record.c adds, and without the list of owners,
  * which owners_create attaches. Returns false if out of memory. */
 bool node_state_init(struct node_state *state, const struct membership_settings *settings,
-                     const struct membership_observer *observer, struct record_store *store,
+                     const struct membership_observer *observer, struct record_pool *pool,
                      struct memory *memory, uint64_t now_ns);
 void node_state_deinit(struct node_state *state);
 /* See membership_reconfigure. */

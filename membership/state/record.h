@@ -1,7 +1,7 @@
 /* membership/state/record.h - a member's payload: immutable, reference-counted and shared.
  *
  * A record is everything that a member advertises about itself under one (name, generation, payload
- * version). Records with equal encodings are a single object in a store, and one store serves all
+ * version). Records with equal encodings are a single object in a pool, and one pool serves all
  * nodes of a runtime. Only the gossip thread changes reference counts. Other threads may read the
  * records that a live view retains. */
 #ifndef MEMBERSHIP_STATE_RECORD_H
@@ -63,16 +63,16 @@ struct record {
     uint64_t name_hash; /* hash64 of the name */
     uint64_t share;     /* its contribution to the fingerprint while live (table.h) */
     uint64_t ring_hash; /* used by the owner of the rings; 0 until set */
-    /* The member's generation. Differs from `generation` only after record_store_get_later. */
+    /* The member's generation. Differs from `generation` only after record_pool_get_later. */
     uint64_t held_generation;
-    uint32_t name_number;  /* in the store's name table */
+    uint32_t name_number;  /* in the pool's name table */
     uint32_t first_member; /* member_interning.h */
     uint16_t encoded_bytes;
     uint16_t weight, vnodes;
     uint8_t ring_state;
     uint8_t choices_bytes;
     uint32_t references;
-    uint32_t zone_number; /* equal for records in one store with the same region and zone */
+    uint32_t zone_number; /* equal for records in one pool with the same region and zone */
     uint64_t generation;
     uint64_t endpoint_id; /* henge_endpoint.id; routing reads it together with the address */
     struct henge_address address;
@@ -83,8 +83,8 @@ struct record {
     uint8_t boot_id_offset; /* in the encoding */
     uint16_t block_bytes;
     uint64_t digest;        /* hash64 of the encoding */
-    struct record *next;    /* the store's chain of records with the same name */
-    struct list_link order; /* see record_store_in_order */
+    struct record *next;    /* the pool's chain of records with the same name */
+    struct list_link order; /* see record_pool_in_order */
     const char *name;
 };
 
@@ -142,7 +142,7 @@ struct member_interning {
     uint32_t free_first;
 };
 
-struct record_store {
+struct record_pool {
     struct memory *memory;
     struct member_interning members;
     struct names names; /* the value of a name is its first record */
@@ -151,27 +151,26 @@ struct record_store {
     struct list_link topology_blobs;   /* topology_blob.h */
 };
 
-struct record_store *record_store_create(struct memory *memory);
-void record_store_destroy(struct record_store *store);
+struct record_pool *record_pool_create(struct memory *memory);
+void record_pool_destroy(struct record_pool *pool);
 /* Returns a new reference to the record with this content, creating it if needed. Returns NULL if
  * out of memory or if a field exceeds a limit (record_fields_check says which). */
-struct record *record_store_get(struct record_store *store, const struct record_fields *fields);
-/* Like record_store_get, for fields that record_decode has just read from these bytes. Skips
+struct record *record_pool_get(struct record_pool *pool, const struct record_fields *fields);
+/* Like record_pool_get, for fields that record_decode has just read from these bytes. Skips
  * validation and encoding. */
-struct record *record_store_get_decoded(struct record_store *store,
-                                        const struct record_fields *fields, const uint8_t *encoded,
-                                        size_t encoded_bytes);
+struct record *record_pool_get_decoded(struct record_pool *pool, const struct record_fields *fields,
+                                       const uint8_t *encoded, size_t encoded_bytes);
 /* Returns an unshared copy of the record with this `held_generation`, for a member that is DEAD or
  * LEFT in a later generation whose record never arrived. Returns NULL if out of memory. */
-struct record *record_store_get_later(struct record_store *store, const struct record *record,
-                                      uint64_t held_generation);
+struct record *record_pool_get_later(struct record_pool *pool, const struct record *record,
+                                     uint64_t held_generation);
 /* Finds the record with this encoding without adding a reference, or returns NULL. Most records in
  * messages are already known, and then need not be decoded. */
-struct record *record_store_find(struct record_store *store, const uint8_t *encoded,
-                                 size_t encoded_bytes);
+struct record *record_pool_find(struct record_pool *pool, const uint8_t *encoded,
+                                size_t encoded_bytes);
 /* Returns a list of all records sorted by name, which stays sorted until the next record is
  * created. Only the records added since the last call need sorting. */
-const struct list_link *record_store_in_order(struct record_store *store);
+const struct list_link *record_pool_in_order(struct record_pool *pool);
 /* Adds a reference. Returns the record; NULL is ignored. */
 static inline struct record *record_retain(struct record *record) {
     if (record != NULL) {
@@ -179,7 +178,7 @@ static inline struct record *record_retain(struct record *record) {
     }
     return record;
 }
-void record_release(struct record_store *store, struct record *record);
+void record_release(struct record_pool *pool, struct record *record);
 
 /* Returns NULL if all fields are within their limits, or else a message that names the bad
  * field. */

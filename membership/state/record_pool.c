@@ -11,21 +11,21 @@
 
 static const enum henge_memory_tag TAG = HENGE_MEMORY_MEMBER;
 
-struct record_store *record_store_create(struct memory *memory) {
-    struct record_store *store = memory_alloc_zeroed(memory, sizeof(*store), TAG);
-    if (store == NULL) {
+struct record_pool *record_pool_create(struct memory *memory) {
+    struct record_pool *pool = memory_alloc_zeroed(memory, sizeof(*pool), TAG);
+    if (pool == NULL) {
         return NULL;
     }
-    store->memory = memory;
-    list_init(&store->sorted);
-    list_init(&store->unsorted);
-    list_init(&store->topology_blobs);
-    if (!names_init(&store->names, memory, NAME_NONE, TAG) ||
-        !names_init(&store->zones, memory, NAME_NONE, TAG)) {
-        record_store_destroy(store);
+    pool->memory = memory;
+    list_init(&pool->sorted);
+    list_init(&pool->unsorted);
+    list_init(&pool->topology_blobs);
+    if (!names_init(&pool->names, memory, NAME_NONE, TAG) ||
+        !names_init(&pool->zones, memory, NAME_NONE, TAG)) {
+        record_pool_destroy(pool);
         return NULL;
     }
-    return store;
+    return pool;
 }
 
 /* Also computes the two hashes that depend on the generation. The member's contribution to the
@@ -39,33 +39,33 @@ static void set_generation(struct record *record, uint64_t held_generation) {
     record->endpoint_id = hash64_seeded(&record->address, sizeof(record->address), seed) | 1;
 }
 
-static void block_release(struct record_store *store, struct record *record) {
-    memory_release(store->memory, record, record->block_bytes, TAG);
+static void block_release(struct record_pool *pool, struct record *record) {
+    memory_release(pool->memory, record, record->block_bytes, TAG);
 }
 
 static struct record *record_of(const struct list_link *link) {
     return LIST_ITEM(link, struct record, order);
 }
 
-static void release_all(struct record_store *store, struct list_link *list) {
+static void release_all(struct record_pool *pool, struct list_link *list) {
     while (!list_is_empty(list)) {
         struct record *record = record_of(list->next);
         list_remove(&record->order);
-        block_release(store, record);
+        block_release(pool, record);
     }
 }
 
-void record_store_destroy(struct record_store *store) {
-    if (store == NULL) {
+void record_pool_destroy(struct record_pool *pool) {
+    if (pool == NULL) {
         return;
     }
-    release_all(store, &store->sorted);
-    release_all(store, &store->unsorted);
-    memory_release(store->memory, store->members.all,
-                   store->members.capacity * sizeof(*store->members.all), TAG);
-    names_deinit(&store->names);
-    names_deinit(&store->zones);
-    memory_release(store->memory, store, sizeof(*store), TAG);
+    release_all(pool, &pool->sorted);
+    release_all(pool, &pool->unsorted);
+    memory_release(pool->memory, pool->members.all,
+                   pool->members.capacity * sizeof(*pool->members.all), TAG);
+    names_deinit(&pool->names);
+    names_deinit(&pool->zones);
+    memory_release(pool->memory, pool, sizeof(*pool), TAG);
 }
 
 static const char *put_text(char **at, const char *text, size_t size) {
@@ -87,7 +87,7 @@ static size_t text_bytes(const struct record_fields *fields) {
     return total;
 }
 
-static struct record *record_make(struct record_store *store, const struct record_fields *fields,
+static struct record *record_make(struct record_pool *pool, const struct record_fields *fields,
                                   const uint8_t *encoded, size_t encoded_bytes) {
     size_t pointers = 2 * (size_t)fields->metadata_count * sizeof(char *);
     struct markers markers;
@@ -95,7 +95,7 @@ static struct record *record_make(struct record_store *store, const struct recor
     size_t parsed = markers.count * sizeof(struct marker);
     size_t bytes = sizeof(struct record) + pointers + parsed + encoded_bytes + text_bytes(fields);
     ASSERT(bytes <= UINT16_MAX);
-    struct record *record = memory_alloc_zeroed(store->memory, bytes, TAG);
+    struct record *record = memory_alloc_zeroed(pool->memory, bytes, TAG);
     if (record == NULL) {
         return NULL;
     }
@@ -136,31 +136,31 @@ static struct record *record_make(struct record_store *store, const struct recor
     return record;
 }
 
-/* Adds a new record to the store's indexes. If out of memory, frees it and returns NULL. */
-static struct record *link_in(struct record_store *store, struct record *record) {
+/* Adds a new record to the pool's indexes. If out of memory, frees it and returns NULL. */
+static struct record *link_in(struct record_pool *pool, struct record *record) {
     if (record == NULL) {
         return NULL;
     }
     const uint64_t zone_hash =
         hash64_pair(hash64_text(record_region(record)), hash64_text(record_zone(record)));
-    record->zone_number = names_hold(&store->zones, zone_hash);
+    record->zone_number = names_hold(&pool->zones, zone_hash);
     if (record->zone_number != NAME_NONE) {
-        record->name_number = names_hold(&store->names, record->name_hash);
+        record->name_number = names_hold(&pool->names, record->name_hash);
         if (record->name_number != NAME_NONE) {
-            struct name *name = &store->names.all[record->name_number];
+            struct name *name = &pool->names.all[record->name_number];
             record->next = name->value.pointer;
             name->value.pointer = record;
-            list_insert_last(&store->unsorted, &record->order);
+            list_insert_last(&pool->unsorted, &record->order);
             return record;
         }
-        names_release(&store->zones, record->zone_number);
+        names_release(&pool->zones, record->zone_number);
     }
-    block_release(store, record);
+    block_release(pool, record);
     return NULL;
 }
 
-static void link_out(struct record_store *store, struct record *record) {
-    struct name *name = &store->names.all[record->name_number];
+static void link_out(struct record_pool *pool, struct record *record) {
+    struct name *name = &pool->names.all[record->name_number];
     struct record *before = name->value.pointer;
     if (before == record) {
         name->value.pointer = record->next;
@@ -171,28 +171,28 @@ static void link_out(struct record_store *store, struct record *record) {
         before->next = record->next;
     }
     list_remove(&record->order);
-    names_release(&store->names, record->name_number);
-    names_release(&store->zones, record->zone_number);
+    names_release(&pool->names, record->name_number);
+    names_release(&pool->zones, record->zone_number);
 }
 
 /* Prefetches the record that is likely to be looked up next, and the name after it. */
-static void prefetch_next(const struct record_store *store) {
-    const uint32_t next = names_next(&store->names);
+static void prefetch_next(const struct record_pool *pool) {
+    const uint32_t next = names_next(&pool->names);
     if (next != NAME_NONE) {
-        const struct name *name = &store->names.all[next];
+        const struct name *name = &pool->names.all[next];
         record_prefetch(name->value.pointer);
-        if (name->next < store->names.count) {
-            prefetch_bytes(&store->names.all[name->next], sizeof(*name));
+        if (name->next < pool->names.count) {
+            prefetch_bytes(&pool->names.all[name->next], sizeof(*name));
         }
     }
 }
 
-/* Skips the copies made by record_store_get_later, which are not shared. */
-struct record *record_store_find(struct record_store *store, const uint8_t *encoded,
-                                 size_t encoded_bytes) {
-    const uint32_t number = names_find(&store->names, record_name_hash_of(encoded, encoded_bytes));
-    struct record *record = number != NAME_NONE ? store->names.all[number].value.pointer : NULL;
-    prefetch_next(store);
+/* Skips the copies made by record_pool_get_later, which are not shared. */
+struct record *record_pool_find(struct record_pool *pool, const uint8_t *encoded,
+                                size_t encoded_bytes) {
+    const uint32_t number = names_find(&pool->names, record_name_hash_of(encoded, encoded_bytes));
+    struct record *record = number != NAME_NONE ? pool->names.all[number].value.pointer : NULL;
+    prefetch_next(pool);
     while (record != NULL && (record->held_generation != record->generation ||
                               record->encoded_bytes != encoded_bytes ||
                               memcmp(record->encoded, encoded, encoded_bytes) != 0)) {
@@ -201,26 +201,25 @@ struct record *record_store_find(struct record_store *store, const uint8_t *enco
     return record;
 }
 
-struct record *record_store_get_decoded(struct record_store *store,
-                                        const struct record_fields *fields, const uint8_t *encoded,
-                                        size_t encoded_bytes) {
-    struct record *record = record_store_find(store, encoded, encoded_bytes);
+struct record *record_pool_get_decoded(struct record_pool *pool, const struct record_fields *fields,
+                                       const uint8_t *encoded, size_t encoded_bytes) {
+    struct record *record = record_pool_find(pool, encoded, encoded_bytes);
     return record != NULL ? record_retain(record)
-                          : link_in(store, record_make(store, fields, encoded, encoded_bytes));
+                          : link_in(pool, record_make(pool, fields, encoded, encoded_bytes));
 }
 
-struct record *record_store_get_later(struct record_store *store, const struct record *record,
-                                      uint64_t held_generation) {
+struct record *record_pool_get_later(struct record_pool *pool, const struct record *record,
+                                     uint64_t held_generation) {
     struct record_fields fields;
     record_fields_of(record, &fields);
-    struct record *later = record_make(store, &fields, record->encoded, record->encoded_bytes);
+    struct record *later = record_make(pool, &fields, record->encoded, record->encoded_bytes);
     if (later != NULL) {
         set_generation(later, held_generation);
     }
-    return link_in(store, later);
+    return link_in(pool, later);
 }
 
-struct record *record_store_get(struct record_store *store, const struct record_fields *fields) {
+struct record *record_pool_get(struct record_pool *pool, const struct record_fields *fields) {
     if (record_fields_check(fields) != NULL) {
         return NULL;
     }
@@ -228,17 +227,17 @@ struct record *record_store_get(struct record_store *store, const struct record_
     struct bytes_writer writer = bytes_writer_of(encoded, sizeof(encoded));
     record_encode(&writer, fields);
     ASSERT(!writer.failed);
-    return record_store_get_decoded(store, fields, encoded, bytes_written(&writer));
+    return record_pool_get_decoded(pool, fields, encoded, bytes_written(&writer));
 }
 
-void record_release(struct record_store *store, struct record *record) {
+void record_release(struct record_pool *pool, struct record *record) {
     if (record == NULL) {
         return;
     }
     ASSERT(record->references > 0);
     if (--record->references == 0) {
-        link_out(store, record);
-        block_release(store, record);
+        link_out(pool, record);
+        block_release(pool, record);
     }
 }
 
@@ -260,15 +259,15 @@ static void merge(struct list_link *into, struct list_link *from) {
 }
 
 /* A bottom-up merge sort: runs[i] is either empty or has 2^i records. */
-const struct list_link *record_store_in_order(struct record_store *store) {
+const struct list_link *record_pool_in_order(struct record_pool *pool) {
     enum { RUNS = 32 };
     struct list_link runs[RUNS], carry;
     list_init(&carry);
     for (size_t i = 0; i < RUNS; i++) {
         list_init(&runs[i]);
     }
-    while (!list_is_empty(&store->unsorted)) {
-        struct list_link *link = store->unsorted.next;
+    while (!list_is_empty(&pool->unsorted)) {
+        struct list_link *link = pool->unsorted.next;
         list_remove(link);
         list_insert_last(&carry, link);
         size_t i = 0;
@@ -280,6 +279,6 @@ const struct list_link *record_store_in_order(struct record_store *store) {
     for (size_t i = 0; i < RUNS; i++) {
         merge(&carry, &runs[i]);
     }
-    merge(&store->sorted, &carry);
-    return &store->sorted;
+    merge(&pool->sorted, &carry);
+    return &pool->sorted;
 }

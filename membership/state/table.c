@@ -6,19 +6,19 @@
 
 static const enum henge_memory_tag TAG = HENGE_MEMORY_MEMBER;
 
-void table_init(struct table *table, struct memory *memory, struct record_store *store,
-                uint32_t max, uint64_t now_ns) {
+void table_init(struct table *table, struct memory *memory, struct record_pool *pool, uint32_t max,
+                uint64_t now_ns) {
     *table = (struct table){.memory = memory,
                             .max = max < TABLE_SLOTS_MAX ? max : TABLE_SLOTS_MAX,
                             .free_first = NO_SLOT,
-                            .store = store,
+                            .record_pool = pool,
                             .lowest_generation = UINT64_MAX,
                             .fingerprint_since_ns = now_ns};
 }
 
 uint32_t table_find(const struct table *table, uint64_t name_hash) {
     const uint32_t slot =
-        name_index_get(&table->by_name, names_find(&table->store->names, name_hash));
+        name_index_get(&table->by_name, names_find(&table->record_pool->names, name_hash));
     return slot == TABLE_NONE ? NO_SLOT : slot;
 }
 
@@ -28,9 +28,9 @@ static size_t block_bytes(uint32_t capacity) {
 }
 
 void table_deinit(struct table *table) {
-    record_release(table->store, table->own.record);
+    record_release(table->record_pool, table->own.record);
     for (uint32_t slot = 1; slot < table->count; slot++) {
-        member_id_release(table->store, table->slots[slot].member);
+        member_id_release(table->record_pool, table->slots[slot].member);
     }
     memory_release(table->memory, table->slots, block_bytes(table->capacity), TAG);
     name_index_deinit(&table->by_name, table->memory, TAG);
@@ -61,7 +61,7 @@ void table_expect(struct table *table, uint32_t members) {
 }
 
 uint32_t table_take(struct table *table, const struct record *record) {
-    if (!name_index_reserve(&table->by_name, &table->store->names, record->name_number,
+    if (!name_index_reserve(&table->by_name, &table->record_pool->names, record->name_number,
                             table->expected)) {
         return NO_SLOT;
     }
@@ -85,12 +85,12 @@ void table_member_set(struct table *table, uint32_t slot, const struct member *m
         struct record *before = table->own.record;
         table->own = *member;
         record_retain(member->record);
-        record_release(table->store, before);
+        record_release(table->record_pool, before);
         return;
     }
     const uint32_t before = table->slots[slot].member;
-    table->slots[slot].member = member_intern(table->store, member) & MEMBER_ID_MAX;
-    member_id_release(table->store, before);
+    table->slots[slot].member = member_intern(table->record_pool, member) & MEMBER_ID_MAX;
+    member_id_release(table->record_pool, before);
 }
 
 void table_forget(struct table *table, uint32_t slot) {
@@ -98,7 +98,7 @@ void table_forget(struct table *table, uint32_t slot) {
     ASSERT(id >= MEMBER_ID_FIRST && table_member(table, slot)->status >= HENGE_DEAD);
     table->by_name.slots[table_member(table, slot)->record->name_number] = TABLE_NONE;
     table->slots[slot] = (struct slot){.member = MEMBER_ID_FORGOTTEN};
-    member_id_release(table->store, id);
+    member_id_release(table->record_pool, id);
 }
 
 void table_slot_free(struct table *table, uint32_t slot) {

@@ -37,7 +37,7 @@ _Static_assert(sizeof(struct slot) == 8, "this size dominates the simulator's me
 
 struct table {
     struct memory *memory;
-    struct record_store *store;
+    struct record_pool *record_pool;
     struct member own; /* slot 0; not interned, so that changing it never allocates */
     struct slot *slots;
     uint16_t *live; /* the slots of ALIVE and SUSPECT members, excluding this node */
@@ -58,13 +58,13 @@ struct table {
     bool has_changes;                               /* since table_changes_clear */
 };
 
-void table_init(struct table *table, struct memory *memory, struct record_store *store,
-                uint32_t max, uint64_t now_ns);
+void table_init(struct table *table, struct memory *memory, struct record_pool *pool, uint32_t max,
+                uint64_t now_ns);
 void table_deinit(struct table *table);
 
 /* See member.h for the lifetime of the result. */
 static inline const struct member *table_member(const struct table *table, uint32_t slot) {
-    return slot == 0 ? &table->own : member_of_id(table->store, table->slots[slot].member);
+    return slot == 0 ? &table->own : member_of_id(table->record_pool, table->slots[slot].member);
 }
 /* Stores a member in an allocated slot. Call member_interning_reserve first. */
 void table_member_set(struct table *table, uint32_t slot, const struct member *member);

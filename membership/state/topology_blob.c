@@ -4,8 +4,8 @@
 #include "base/hash.h"
 #include <string.h>
 
-struct topology_blob *topology_blob_find(struct record_store *store, const struct topology_id *id) {
-    const struct list_link *list = &store->topology_blobs;
+struct topology_blob *topology_blob_find(struct record_pool *pool, const struct topology_id *id) {
+    const struct list_link *list = &pool->topology_blobs;
     for (struct list_link *link = list->next; link != list; link = link->next) {
         struct topology_blob *blob = LIST_ITEM(link, struct topology_blob, link);
         if (topology_id_is_equal(&blob->id, id)) {
@@ -15,25 +15,25 @@ struct topology_blob *topology_blob_find(struct record_store *store, const struc
     return NULL;
 }
 
-struct topology_blob *topology_blob_create(struct record_store *store, const struct topology_id *id,
+struct topology_blob *topology_blob_create(struct record_pool *pool, const struct topology_id *id,
                                            size_t size) {
     struct topology_blob *blob =
-        memory_alloc(store->memory, sizeof(*blob) + size, HENGE_MEMORY_RING);
+        memory_alloc(pool->memory, sizeof(*blob) + size, HENGE_MEMORY_RING);
     if (blob != NULL) {
         blob->id = *id;
         blob->size = size;
-        blob->memory = store->memory;
+        blob->memory = pool->memory;
         blob->references = 1;
-        list_insert_after(&store->topology_blobs, &blob->link);
+        list_insert_after(&pool->topology_blobs, &blob->link);
     }
     return blob;
 }
 
-struct topology_blob *topology_blob_get(struct record_store *store, uint64_t cluster_id,
+struct topology_blob *topology_blob_get(struct record_pool *pool, uint64_t cluster_id,
                                         uint64_t epoch, const void *bytes, size_t size) {
     const struct topology_id id = {cluster_id, epoch, hash64(bytes, size)};
-    struct topology_blob *blob = topology_blob_find(store, &id);
-    if (blob == NULL && (blob = topology_blob_create(store, &id, size)) != NULL) {
+    struct topology_blob *blob = topology_blob_find(pool, &id);
+    if (blob == NULL && (blob = topology_blob_create(pool, &id, size)) != NULL) {
         memcpy(blob->bytes, bytes, size);
     }
     return blob;

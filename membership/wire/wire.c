@@ -118,7 +118,7 @@ void wire_update_put(struct bytes_writer *writer, const struct update *update) {
 }
 
 /* Decodes the fields only if the record is not in the store. */
-static void get_record(struct bytes_reader *item, struct record_store *store, struct update *update,
+static void get_record(struct bytes_reader *item, struct record_pool *pool, struct update *update,
                        struct record_fields *fields) {
     update->encoded_bytes = bytes_get_u16(item);
     update->encoded = bytes_get(item, update->encoded_bytes);
@@ -126,8 +126,8 @@ static void get_record(struct bytes_reader *item, struct record_store *store, st
         item->failed = true;
         return;
     }
-    if (store != NULL) {
-        update->known = record_store_find(store, update->encoded, update->encoded_bytes);
+    if (pool != NULL) {
+        update->known = record_pool_find(pool, update->encoded, update->encoded_bytes);
     }
     if (update->known != NULL) {
         update->name_hash = update->known->name_hash;
@@ -197,7 +197,7 @@ static void get_age_and_notice(struct bytes_reader *item, uint8_t kind, struct u
     }
 }
 
-static bool get_update(struct bytes_reader *reader, struct record_store *store,
+static bool get_update(struct bytes_reader *reader, struct record_pool *pool,
                        struct update *update_out, struct record_fields *fields_out) {
     *update_out = (struct update){.known = NULL};
     uint16_t bytes = bytes_get_u16(reader);
@@ -210,7 +210,7 @@ static bool get_update(struct bytes_reader *reader, struct record_store *store,
     uint8_t kind = bytes_get_u8(&item);
     update_out->liveness.status = kind & UPDATE_STATUS_MASK;
     if ((kind & UPDATE_HAS_RECORD) != 0) {
-        get_record(&item, store, update_out, fields_out);
+        get_record(&item, pool, update_out, fields_out);
     } else {
         update_out->name_hash = bytes_get_u64(&item);
         update_out->liveness.generation = bytes_get_u64(&item);
@@ -230,15 +230,15 @@ static bool get_update(struct bytes_reader *reader, struct record_store *store,
     return !reader->failed;
 }
 
-bool wire_update_check(struct bytes_reader *reader, struct record_store *store,
+bool wire_update_check(struct bytes_reader *reader, struct record_pool *pool,
                        struct update *update_out) {
     struct record_fields fields;
-    return get_update(reader, store, update_out, &fields);
+    return get_update(reader, pool, update_out, &fields);
 }
 
-bool wire_update_get(struct bytes_reader *reader, struct record_store *store,
+bool wire_update_get(struct bytes_reader *reader, struct record_pool *pool,
                      struct update *update_out, struct record_fields *fields_out) {
-    if (!get_update(reader, store, update_out, fields_out)) {
+    if (!get_update(reader, pool, update_out, fields_out)) {
         return false;
     }
     if (update_out->known != NULL) {

@@ -40,12 +40,12 @@
 size_t wire_update_bytes(const struct update *update);
 void wire_update_put(struct bytes_writer *writer, const struct update *update);
 /* Decodes an update. *fields_out is written only if the update has a record. If the record is in
- * `store`, which may be NULL, it is not decoded again. */
-bool wire_update_get(struct bytes_reader *reader, struct record_store *store,
+ * `pool`, which may be NULL, it is not decoded again. */
+bool wire_update_get(struct bytes_reader *reader, struct record_pool *pool,
                      struct update *update_out, struct record_fields *fields_out);
 /* Like wire_update_get, but without the fields, which most updates do not need because they repeat
  * a known record. */
-bool wire_update_check(struct bytes_reader *reader, struct record_store *store,
+bool wire_update_check(struct bytes_reader *reader, struct record_pool *pool,
                        struct update *update_out);
 
 /* GOSSIP, GOSSIP_REPLY, LEAVE: updates.

@@ -27,8 +27,8 @@ struct cluster *cluster_create(uint64_t seed) {
     struct cluster *cluster = calloc(1, sizeof *cluster);
     ASSERT(cluster != NULL);
     memory_init(&cluster->memory, NULL);
-    cluster->store = record_store_create(&cluster->memory);
-    ASSERT(cluster->store != NULL);
+    cluster->record_pool = record_pool_create(&cluster->memory);
+    ASSERT(cluster->record_pool != NULL);
     cluster->random = random_of_seed(seed);
     cluster->now_ns = 1000 * NS_PER_S;
     cluster->delay_ns = 500 * NS_PER_US;
@@ -60,7 +60,7 @@ void cluster_destroy(struct cluster *cluster) {
     for (uint32_t i = 0; i < CLUSTER_NODES_MAX; i++)
         membership_destroy(cluster->nodes[i].membership);
     cluster_network_clear(cluster);
-    record_store_destroy(cluster->store);
+    record_pool_destroy(cluster->record_pool);
     ASSERT(atomic_load(&cluster->memory.held_bytes[HENGE_MEMORY_MEMBER]) == 0);
     free(cluster);
 }
@@ -188,8 +188,8 @@ void cluster_start(struct cluster *cluster, uint32_t number, uint64_t generation
                                            .on_generation = on_generation,
                                            .on_conflict = on_conflict,
                                            .on_broadcast = on_broadcast};
-    node->membership =
-        membership_create(&settings, &observer, cluster->store, &cluster->memory, cluster->now_ns);
+    node->membership = membership_create(&settings, &observer, cluster->record_pool,
+                                         &cluster->memory, cluster->now_ns);
     ASSERT(node->membership != NULL);
     const struct member *self = membership_member(node->membership, 0);
     node->views[0] =

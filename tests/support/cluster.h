@@ -66,7 +66,7 @@ struct cluster_stream {
 
 struct cluster {
     struct memory memory;
-    struct record_store *store;
+    struct record_pool *record_pool;
     struct random random;
     struct membership_settings settings; /* of nodes yet to be started */
     struct cluster_node nodes[CLUSTER_NODES_MAX];

@@ -42,7 +42,7 @@ static bool part_set(const struct view_pools *pools, struct henge_view *view, ui
     const struct view_member *shared =
         view_part_get(pools->ring_cache, members, part_members(view, part));
     if (shared != NULL) {
-        view_part_release(pools->ring_cache, pools->store, view->parts[part]);
+        view_part_release(pools->ring_cache, pools->record_pool, view->parts[part]);
         view->parts[part] = shared;
     }
     return shared != NULL;
@@ -52,7 +52,7 @@ static bool part_set(const struct view_pools *pools, struct henge_view *view, ui
 static void view_free(const struct view_pools *pools, struct henge_view *view) {
     struct view_slots *slots = view->view_slots;
     for (uint32_t i = 0; i < parts_of(view->count); i++) {
-        view_part_release(pools->ring_cache, pools->store, view->parts[i]);
+        view_part_release(pools->ring_cache, pools->record_pool, view->parts[i]);
     }
     if (slots != NULL && --slots->references == 0) {
         memory_release(pools->memory, slots, slots_bytes(slots->slots, slots->count),
@@ -211,7 +211,7 @@ static void prefetch_following(const struct view_source *source, const struct he
     }
 }
 
-/* The record store sorts the records once for all nodes. Each node picks out those that it
+/* The record pool sorts the records once for all nodes. Each node picks out those that it
  * holds. */
 static struct henge_view *view_from_scratch(const struct view_source *source,
                                             const struct henge_view *before) {
@@ -219,7 +219,7 @@ static struct henge_view *view_from_scratch(const struct view_source *source,
     if (view == NULL) {
         return NULL;
     }
-    const struct list_link *head = record_store_in_order(source->pools->store);
+    const struct list_link *head = record_pool_in_order(source->pools->record_pool);
     struct view_member members[VIEW_PART_MEMBERS];
     uint32_t index = 0;
     for (const struct list_link *link = head->next; index < view->count; link = link->next) {

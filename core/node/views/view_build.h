@@ -24,7 +24,7 @@ struct view_changes {
 /* Where the parts of a view are allocated. */
 struct view_pools {
     struct memory *memory;
-    struct record_store *store;
+    struct record_pool *record_pool;
     struct ring_cache *ring_cache;
 };
 

@@ -99,7 +99,7 @@ const struct view_member *view_part_retain(const struct view_member *members) {
     return members;
 }
 
-void view_part_release(struct ring_cache *cache, struct record_store *store,
+void view_part_release(struct ring_cache *cache, struct record_pool *pool,
                        const struct view_member *members) {
     struct view_part *part = members != NULL ? part_of(members) : NULL;
     if (part == NULL || --part->references > 0) {
@@ -111,7 +111,7 @@ void view_part_release(struct ring_cache *cache, struct record_store *store,
     }
     *link = part->next;
     for (uint32_t i = 0; i < part->count; i++) {
-        record_release(store, members[i].record);
+        record_release(pool, members[i].record);
     }
     memory_release(cache->memory, part, part_bytes(part->count), HENGE_MEMORY_MEMBER);
     if (--cache->view_parts.count == 0) {

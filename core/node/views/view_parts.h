@@ -8,7 +8,7 @@
 
 #include "core/node/rings/ring_cache.h"
 
-struct record_store;
+struct record_pool;
 struct view_member;
 
 /* Returns a new reference to a part with these members, or NULL if out of memory. */
@@ -17,7 +17,7 @@ const struct view_member *view_part_get(struct ring_cache *cache, const struct v
 /* Returns its argument. */
 const struct view_member *view_part_retain(const struct view_member *members);
 /* NULL is ignored. */
-void view_part_release(struct ring_cache *cache, struct record_store *store,
+void view_part_release(struct ring_cache *cache, struct record_pool *pool,
                        const struct view_member *members);
 
 #endif

@@ -19,14 +19,14 @@ enum { STREAM_PULL_PERIODS = 3 };
 enum { CONGESTED_SYNCS = 16 };
 
 void anti_entropy_init(struct anti_entropy *anti_entropy, struct memory *memory,
-                       struct record_store *store) {
+                       struct record_pool *pool) {
     *anti_entropy = (struct anti_entropy){.memory = memory,
                                           .budget = token_bucket_of(SYNCS_PER_S, SYNCS_BURST),
                                           .wanted_slot = NO_SLOT,
                                           .streamed_slot = NO_SLOT,
                                           .unknown_slot = NO_SLOT,
                                           .random_due_ns = TIME_NEVER};
-    stream_payloads_init(&anti_entropy->pulls.payloads, memory, store);
+    stream_payloads_init(&anti_entropy->pulls.payloads, memory, pool);
 }
 
 void anti_entropy_deinit(struct anti_entropy *anti_entropy) {

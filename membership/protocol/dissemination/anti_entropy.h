@@ -53,7 +53,7 @@ struct anti_entropy {
 };
 
 void anti_entropy_init(struct anti_entropy *anti_entropy, struct memory *memory,
-                       struct record_store *store);
+                       struct record_pool *pool);
 void anti_entropy_deinit(struct anti_entropy *anti_entropy);
 /* Records a peer's fingerprint from a PING or ACK. Returns false if it equals this node's, and so
  * did either that peer's previous one or those of all other peers. */

@@ -43,8 +43,8 @@ bool identity_answer_get(struct node_state *state, struct incoming_message *inco
                          struct identity_answer *answer_out) {
     answer_out->address = &incoming->source->address;
     const bool is_valid = wire_identity_reply_get(&incoming->reader, &answer_out->reply) &&
-                          wire_update_get(&incoming->reader, state->store, &answer_out->update,
-                                          &answer_out->fields) &&
+                          wire_update_get(&incoming->reader, state->record_pool,
+                                          &answer_out->update, &answer_out->fields) &&
                           answer_out->update.encoded != NULL &&
                           answer_out->update.name_hash == incoming->header.source_name_hash;
     return incoming_validate(state, incoming, is_valid);

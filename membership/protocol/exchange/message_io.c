@@ -16,15 +16,15 @@ bool incoming_begin(struct incoming_message *incoming, const uint8_t *message, s
  * time. */
 bool incoming_check(struct node_state *state, struct incoming_message *incoming, uint32_t count) {
     table_prefetch_end(&state->table);
-    while (
-        incoming->noted < count && incoming->noted < MESSAGE_UPDATES_MAX &&
-        wire_update_check(&incoming->reader, state->store, &incoming->checked[incoming->noted])) {
+    while (incoming->noted < count && incoming->noted < MESSAGE_UPDATES_MAX &&
+           wire_update_check(&incoming->reader, state->record_pool,
+                             &incoming->checked[incoming->noted])) {
         table_prefetch(&state->table, record_retain(incoming->checked[incoming->noted++].known));
     }
     struct bytes_reader walk = incoming->reader;
     struct update update;
     for (uint32_t i = incoming->noted; i < count && !walk.failed; i++) {
-        (void)wire_update_check(&walk, state->store, &update);
+        (void)wire_update_check(&walk, state->record_pool, &update);
     }
     state->counters.malformed += walk.failed;
     return !walk.failed;
@@ -33,7 +33,7 @@ bool incoming_check(struct node_state *state, struct incoming_message *incoming,
 void incoming_next(const struct node_state *state, struct incoming_message *incoming,
                    struct update *update_out, struct record_fields *fields_out) {
     if (incoming->next == incoming->noted) {
-        (void)wire_update_get(&incoming->reader, state->store, update_out, fields_out);
+        (void)wire_update_get(&incoming->reader, state->record_pool, update_out, fields_out);
         return;
     }
     *update_out = incoming->checked[incoming->next++];
@@ -60,7 +60,7 @@ bool incoming_validate(struct node_state *state, const struct incoming_message *
 
 void incoming_end(struct node_state *state, struct incoming_message *incoming) {
     for (uint32_t i = 0; i < incoming->noted; i++) {
-        record_release(state->store, incoming->checked[i].known);
+        record_release(state->record_pool, incoming->checked[i].known);
     }
 }
 

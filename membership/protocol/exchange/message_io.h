@@ -33,7 +33,7 @@ bool incoming_begin(struct incoming_message *incoming, const uint8_t *message, s
                     const struct packet_source *source);
 /* Validates `count` updates. If one is malformed, counts the message and returns false. */
 bool incoming_check(struct node_state *state, struct incoming_message *incoming, uint32_t count);
-/* Reads the next validated update, and decodes its record unless that is already in the store. */
+/* Reads the next validated update, and decodes its record unless that is already in the pool. */
 void incoming_next(const struct node_state *state, struct incoming_message *incoming,
                    struct update *update_out, struct record_fields *fields_out);
 /* Counts trailing bytes after the known fields. They come from a later version, and are skipped. */

@@ -16,7 +16,7 @@ void packed_message_put(struct bytes_writer *writer, struct snapshot *snapshot) 
     for (; snapshot_next_fits(snapshot, count, MESSAGE_BYTES_MAX - bytes); count++) {
         bytes_put_u32(writer, snapshot->next_id);
         if (snapshot->next_id != MEMBER_ID_NONE) {
-            member_id_retain(snapshot->state->store, snapshot->next_id);
+            member_id_retain(snapshot->state->record_pool, snapshot->next_id);
         } else {
             wire_update_put(writer, &snapshot->next);
         }
@@ -62,14 +62,14 @@ static uint32_t get_update(struct bytes_reader *reader, struct bytes_writer *wri
     return id;
 }
 
-void packed_unpack(struct packed_reader *reader, const struct record_store *store,
+void packed_unpack(struct packed_reader *reader, const struct record_pool *pool,
                    struct bytes_writer *writer) {
     struct wire_records records = {.part = reader->part++, .count = get_count(&reader->bytes)};
     struct bytes_reader ahead = reader->bytes;
     for (uint16_t i = 0; i < records.count; i++) {
         const uint32_t id = get_update(&ahead, NULL);
         if (id != MEMBER_ID_NONE) {
-            record_prefetch(member_of_id(store, id)->record);
+            record_prefetch(member_of_id(pool, id)->record);
         }
     }
     records.flags = bytes_left(&ahead) > 0 ? 0 : RECORDS_LAST;
@@ -78,10 +78,10 @@ void packed_unpack(struct packed_reader *reader, const struct record_store *stor
     for (uint16_t i = 0; i < records.count; i++) {
         const uint32_t id = get_update(&reader->bytes, writer);
         if (id != MEMBER_ID_NONE) {
-            const struct member *member = member_of_id(store, id);
+            const struct member *member = member_of_id(pool, id);
             const struct update update = snapshot_alive_update(member);
-            /* In a simulation, the receiver is about to look the record up in this store. */
-            __builtin_prefetch(&store->names.all[member->record->name_number]);
+            /* In a simulation, the receiver is about to look the record up in this pool. */
+            __builtin_prefetch(&pool->names.all[member->record->name_number]);
             wire_update_put(writer, &update);
         }
     }
@@ -100,11 +100,11 @@ size_t packed_stream_bytes(const uint8_t *packed, size_t bytes) {
     return total;
 }
 
-void packed_release(const uint8_t *packed, size_t bytes, struct record_store *store) {
+void packed_release(const uint8_t *packed, size_t bytes, struct record_pool *pool) {
     struct packed_reader reader = packed_reader_of(packed, bytes);
     while (packed_next_bytes(&reader) > 0) {
         for (uint16_t left = get_count(&reader.bytes); left > 0; left--) {
-            member_id_release(store, get_update(&reader.bytes, NULL));
+            member_id_release(pool, get_update(&reader.bytes, NULL));
         }
     }
 }

@@ -9,7 +9,7 @@
  * A member takes 4 bytes instead of the 100 or more of its update, and later changes to the table
  * do not affect the snapshot. The runtime unpacks all messages up front. The simulator, which has
  * thousands of snapshots in flight, unpacks each message on arrival. The format never leaves the
- * record store's thread. */
+ * record pool's thread. */
 #ifndef MEMBERSHIP_PROTOCOL_EXCHANGE_PACKED_SNAPSHOT_H
 #define MEMBERSHIP_PROTOCOL_EXCHANGE_PACKED_SNAPSHOT_H
 
@@ -35,11 +35,11 @@ struct packed_reader packed_reader_of(const uint8_t *packed, size_t bytes);
 /* The wire size of the next message, or 0 if there is none. */
 size_t packed_next_bytes(const struct packed_reader *reader);
 /* Writes the next message. The writer must have space for it. */
-void packed_unpack(struct packed_reader *reader, const struct record_store *store,
+void packed_unpack(struct packed_reader *reader, const struct record_pool *pool,
                    struct bytes_writer *writer);
 /* The total size of the messages as stream records. */
 size_t packed_stream_bytes(const uint8_t *packed, size_t bytes);
 /* Releases the members that the snapshot retains. */
-void packed_release(const uint8_t *packed, size_t bytes, struct record_store *store);
+void packed_release(const uint8_t *packed, size_t bytes, struct record_pool *pool);
 
 #endif

@@ -186,8 +186,8 @@ uint16_t snapshot_put(struct snapshot *snapshot, struct bytes_writer *writer) {
     uint16_t count = 0;
     for (; snapshot_next_fits(snapshot, count, bytes_available(writer)); count++) {
         if (snapshot->next_id != MEMBER_ID_NONE) {
-            snapshot->next =
-                snapshot_alive_update(member_of_id(snapshot->state->store, snapshot->next_id));
+            snapshot->next = snapshot_alive_update(
+                member_of_id(snapshot->state->record_pool, snapshot->next_id));
         }
         wire_update_put(writer, &snapshot->next);
         snapshot_advance(snapshot);

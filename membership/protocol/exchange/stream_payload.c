@@ -4,14 +4,14 @@
 #include "membership/protocol/exchange/packed_snapshot.h"
 
 void stream_payloads_init(struct stream_payloads *payloads, struct memory *memory,
-                          struct record_store *store) {
+                          struct record_pool *pool) {
     *payloads = (struct stream_payloads){
-        .memory = memory, .store = store, .shared = NO_SLOT, .shared_until_ns = TIME_NEVER};
+        .memory = memory, .record_pool = pool, .shared = NO_SLOT, .shared_until_ns = TIME_NEVER};
 }
 
 static void make_empty(struct stream_payloads *payloads, struct stream_payload *payload) {
     if (payload->is_packed) {
-        packed_release(payload->bytes, payload->size, payloads->store);
+        packed_release(payload->bytes, payload->size, payloads->record_pool);
     }
     payload->is_packed = false;
     payload->size = 0;
@@ -98,7 +98,7 @@ struct stream_payload *stream_payload_unpack(struct stream_payloads *payloads,
         struct bytes_writer writer = bytes_writer_of(unpacked->bytes, unpacked->capacity);
         while (packed_next_bytes(&reader) > 0) {
             bytes_put_u16(&writer, (uint16_t)packed_next_bytes(&reader));
-            packed_unpack(&reader, payloads->store, &writer);
+            packed_unpack(&reader, payloads->record_pool, &writer);
         }
         unpacked->size = bytes_written(&writer);
     }

@@ -13,7 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct record_store;
+struct record_pool;
 
 struct stream_payload {
     size_t size, capacity; /* bytes used and bytes allocated */
@@ -25,14 +25,14 @@ struct stream_payload {
 
 struct stream_payloads {
     struct memory *memory;
-    struct record_store *store;
+    struct record_pool *record_pool;
     struct stream_payload *entries[STREAM_PAYLOADS_MAX]; /* NULL if free */
     uint32_t shared; /* index of the shared snapshot, or NO_SLOT */
     uint64_t shared_until_ns;
 };
 
 void stream_payloads_init(struct stream_payloads *payloads, struct memory *memory,
-                          struct record_store *store);
+                          struct record_pool *pool);
 void stream_payloads_deinit(struct stream_payloads *payloads);
 /* Returns a new payload of the given capacity with one reference, or NULL if all are in use or
  * allocation fails. */

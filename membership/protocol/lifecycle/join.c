@@ -320,8 +320,8 @@ bool join_request_get(struct join *join, struct node_state *state,
     const uint8_t *own_boot_id = record_boot_id(member_own(state)->record);
     struct wire_join join_message;
     const bool is_valid = wire_join_get(&incoming->reader, &join_message) &&
-                          wire_update_get(&incoming->reader, state->store, &request_out->joiner,
-                                          &request_out->fields) &&
+                          wire_update_get(&incoming->reader, state->record_pool,
+                                          &request_out->joiner, &request_out->fields) &&
                           joiner->encoded != NULL &&
                           joiner->name_hash == incoming->header.source_name_hash &&
                           joiner->liveness.status == HENGE_ALIVE;

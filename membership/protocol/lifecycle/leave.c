@@ -78,7 +78,8 @@ bool leave_get(struct node_state *state, struct incoming_message *incoming,
     const uint16_t count = bytes_get_u16(&incoming->reader);
     /* A LEAVE has one update: the LEFT of its sender. */
     const bool is_valid =
-        count == 1 && wire_update_get(&incoming->reader, state->store, update_out, fields_out) &&
+        count == 1 &&
+        wire_update_get(&incoming->reader, state->record_pool, update_out, fields_out) &&
         update_out->liveness.status == HENGE_LEFT &&
         update_out->name_hash == incoming->header.source_name_hash &&
         update_out->liveness.generation == incoming->header.source_generation;

@@ -94,8 +94,8 @@ static struct topology_blob *delta_create(const struct node_state *state,
     if (!writer.failed) {
         const size_t size = bytes_written(&writer);
         bytes_put_u32(&size_at, (uint32_t)(size - DELTA_HEADER_BYTES));
-        delta =
-            topology_blob_get(state->store, record->id.cluster_id, record->id.epoch, bytes, size);
+        delta = topology_blob_get(state->record_pool, record->id.cluster_id, record->id.epoch,
+                                  bytes, size);
     }
     memory_release(state->memory, bytes, record->size, HENGE_MEMORY_RING);
     return delta;
@@ -104,7 +104,7 @@ static struct topology_blob *delta_create(const struct node_state *state,
 enum henge_status topology_log_adopt(struct topology_log *log, const struct node_state *state,
                                      const struct topology_id *id, const void *bytes, size_t size) {
     struct topology_blob *record =
-        topology_blob_get(state->store, id->cluster_id, id->epoch, bytes, size);
+        topology_blob_get(state->record_pool, id->cluster_id, id->epoch, bytes, size);
     if (record == NULL) {
         return HENGE_NO_MEMORY;
     }
@@ -129,9 +129,9 @@ static enum henge_status advance(const struct node_state *state, const struct de
         return HENGE_NOT_FOUND;
     }
     /* Another node of this process may have applied it already. */
-    struct topology_blob *result = topology_blob_find(state->store, &id);
+    struct topology_blob *result = topology_blob_find(state->record_pool, &id);
     if (result == NULL) {
-        result = topology_blob_create(state->store, &id, delta->record_size);
+        result = topology_blob_create(state->record_pool, &id, delta->record_size);
         if (result == NULL) {
             return HENGE_NO_MEMORY;
         }
@@ -175,8 +175,8 @@ enum henge_status topology_log_apply(struct topology_log *log, const struct node
     reader = bytes_reader_of(deltas, size);
     while (status == HENGE_OK && delta_get(&reader, &delta)) {
         if (delta.epoch > held_epoch) {
-            append(log, topology_blob_get(state->store, id->cluster_id, delta.epoch, delta.bytes,
-                                          delta.size));
+            append(log, topology_blob_get(state->record_pool, id->cluster_id, delta.epoch,
+                                          delta.bytes, delta.size));
         }
     }
     return status;

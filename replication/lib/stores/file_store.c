@@ -20,23 +20,23 @@ struct file_store {
     char durable_revision[HENGE_REVISION_BYTES]; /* known to survive a power failure */
 };
 
-static bool fail_system(struct store_call *call, const char *action, const char *path) {
-    store_call_fail(call, HENGE_SYSTEM, "cannot %s %s: %s", action, path, strerror(errno));
+static bool fail_system(struct backend_call *call, const char *action, const char *path) {
+    backend_call_fail(call, HENGE_SYSTEM, "cannot %s %s: %s", action, path, strerror(errno));
     return false;
 }
 
 /* For a failure that has left the record unchanged. */
-static bool fail_before_rename(struct store_call *call, const char *action, const char *path) {
+static bool fail_before_rename(struct backend_call *call, const char *action, const char *path) {
     if (errno != ENOSPC && errno != EDQUOT) {
         return fail_system(call, action, path);
     }
-    store_call_fail(call, HENGE_FULL, "cannot %s %s: %s; free some space", action, path,
-                    strerror(errno));
+    backend_call_fail(call, HENGE_FULL, "cannot %s %s: %s; free some space", action, path,
+                      strerror(errno));
     return false;
 }
 
 /* Reads at most one byte more than the largest envelope. */
-static bool read_file(const struct file_store *store, struct store_call *call, int fd) {
+static bool read_file(const struct file_store *store, struct backend_call *call, int fd) {
     const off_t limit = ENVELOPE_HEADER_BYTES + HENGE_TOPOLOGY_RECORD_BYTES_MAX;
     struct stat info;
     if (fstat(fd, &info) != 0) {
@@ -54,7 +54,7 @@ static bool read_file(const struct file_store *store, struct store_call *call, i
             return fail_system(call, "read", store->path);
         }
     }
-    if (!store_call_unwrap(call, store->path, bytes)) {
+    if (!backend_call_unwrap(call, store->path, bytes)) {
         return false;
     }
     memcpy(call->result.revision, call->buffer + ENVELOPE_NONCE_OFFSET, ENVELOPE_NONCE_DIGITS);
@@ -62,7 +62,7 @@ static bool read_file(const struct file_store *store, struct store_call *call, i
 }
 
 /* Puts the record and its revision in the result, or leaves both empty if there is no file. */
-static bool load(const struct file_store *store, struct store_call *call) {
+static bool load(const struct file_store *store, struct backend_call *call) {
     const int fd = open(store->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0) {
         return errno == ENOENT || fail_system(call, "open", store->path);
@@ -72,12 +72,12 @@ static bool load(const struct file_store *store, struct store_call *call) {
     return is_read;
 }
 
-static void read_record(struct file_store *store, struct store_call *call) {
+static void read_record(struct file_store *store, struct backend_call *call) {
     if (!load(store, call)) {
         return;
     }
     if (call->result.record == NULL) {
-        store_call_fail_not_found(call);
+        backend_call_fail_not_found(call);
         return;
     }
     /* The writer may not have synced its rename yet. A record that has been read must not be
@@ -103,9 +103,9 @@ static bool is_linked_at(int fd, const char *path) {
 }
 
 /* Polls, because a blocking flock has no timeout. */
-static bool lock(const struct file_store *store, struct store_call *call,
+static bool lock(const struct file_store *store, struct backend_call *call,
                  struct lock_file *file_out) {
-    while (store_call_remaining_ms(call) > 0) {
+    while (backend_call_remaining_ms(call) > 0) {
         *file_out = lock_file_open(store->lock_path, O_RDWR | O_CREAT | O_NOFOLLOW, 0660);
         if (file_out->fd < 0) {
             (void)fail_system(call, "open", store->lock_path);
@@ -123,13 +123,13 @@ static bool lock(const struct file_store *store, struct store_call *call,
         }
         (void)nanosleep(&(struct timespec){.tv_nsec = LOCK_RETRY_NS}, NULL);
     }
-    store_call_fail(call, HENGE_TIMEOUT,
-                    "another process holds the lock on %s; check whether it has stalled",
-                    store->lock_path);
+    backend_call_fail(call, HENGE_TIMEOUT,
+                      "another process holds the lock on %s; check whether it has stalled",
+                      store->lock_path);
     return false;
 }
 
-static bool write_record(struct file_store *store, struct store_call *call, int lock_fd) {
+static bool write_record(struct file_store *store, struct backend_call *call, int lock_fd) {
     const char *temporary = store->temporary_path;
     (void)unlink(temporary); /* left by a writer that crashed */
     const int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0660);
@@ -143,7 +143,7 @@ static bool write_record(struct file_store *store, struct store_call *call, int 
     }
     /* If the lock file was deleted while this process stalled, others may have written since. */
     if (!is_linked_at(lock_fd, store->lock_path)) {
-        store_call_fail(call, HENGE_SYSTEM, "%s was deleted during a write", store->lock_path);
+        backend_call_fail(call, HENGE_SYSTEM, "%s was deleted during a write", store->lock_path);
         return false;
     }
     if (rename(temporary, store->path) != 0 || !file_sync_directory(store->path)) {
@@ -155,7 +155,7 @@ static bool write_record(struct file_store *store, struct store_call *call, int 
     return true;
 }
 
-static void swap_record(struct file_store *store, struct store_call *call) {
+static void swap_record(struct file_store *store, struct backend_call *call) {
     struct lock_file locked;
     if (!lock(store, call, &locked)) {
         return;
@@ -164,13 +164,13 @@ static void swap_record(struct file_store *store, struct store_call *call) {
         if (strcmp(call->revision, call->result.revision) == 0) {
             (void)write_record(store, call, locked.fd);
         } else {
-            store_call_fail_stale(call);
+            backend_call_fail_stale(call);
         }
     }
     lock_file_close(&locked);
 }
 
-static void run(void *state, struct store_call *call) {
+static void run(void *state, struct backend_call *call) {
     if (call->is_swap) {
         swap_record(state, call);
     } else {

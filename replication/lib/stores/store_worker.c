@@ -33,7 +33,7 @@ struct store_worker {
     pthread_mutex_t mutex; /* guards the fields below; never held across I/O */
     pthread_cond_t changed;
     enum phase phase;
-    struct store_call *call; /* NULL in PHASE_DONE if it could not be allocated */
+    struct backend_call *call; /* NULL in PHASE_DONE if it could not be allocated */
     bool is_closing, has_stopped, is_detached;
 };
 
@@ -43,7 +43,7 @@ uint64_t store_now_ms(void) {
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-uint64_t store_call_remaining_ms(const struct store_call *call) {
+uint64_t backend_call_remaining_ms(const struct backend_call *call) {
     const uint64_t now_ms = store_now_ms();
     if (now_ms >= call->deadline_ms ||
         atomic_load_explicit(&call->is_abandoned, memory_order_relaxed)) {
@@ -52,7 +52,8 @@ uint64_t store_call_remaining_ms(const struct store_call *call) {
     return call->deadline_ms - now_ms;
 }
 
-void store_call_fail(struct store_call *call, enum henge_status status, const char *format, ...) {
+void backend_call_fail(struct backend_call *call, enum henge_status status, const char *format,
+                       ...) {
     call->result = (struct henge_store_result){.status = status};
     va_list arguments;
     va_start(arguments, format);
@@ -60,24 +61,24 @@ void store_call_fail(struct store_call *call, enum henge_status status, const ch
     va_end(arguments);
 }
 
-void store_call_fail_stale(struct store_call *call) {
-    store_call_fail(call, HENGE_STALE, "the record has changed since it was read");
+void backend_call_fail_stale(struct backend_call *call) {
+    backend_call_fail(call, HENGE_STALE, "the record has changed since it was read");
 }
 
-void store_call_fail_not_found(struct store_call *call) {
-    store_call_fail(call, HENGE_NOT_FOUND, "the store has no record");
+void backend_call_fail_not_found(struct backend_call *call) {
+    backend_call_fail(call, HENGE_NOT_FOUND, "the store has no record");
 }
 
-void store_call_fail_corrupt(struct store_call *call, const char *place, const char *problem) {
-    store_call_fail(call, HENGE_CORRUPT,
-                    "%s %s; check the store URL, or delete it and run `henge topology recover`",
-                    place, problem);
+void backend_call_fail_corrupt(struct backend_call *call, const char *place, const char *problem) {
+    backend_call_fail(call, HENGE_CORRUPT,
+                      "%s %s; check the store URL, or delete it and run `henge topology recover`",
+                      place, problem);
 }
 
-bool store_call_unwrap(struct store_call *call, const char *place, size_t bytes) {
+bool backend_call_unwrap(struct backend_call *call, const char *place, size_t bytes) {
     const char *problem = envelope_problem(call->buffer, bytes);
     if (problem != NULL) {
-        store_call_fail_corrupt(call, place, problem);
+        backend_call_fail_corrupt(call, place, problem);
         return false;
     }
     call->result = (struct henge_store_result){.record = call->buffer + ENVELOPE_HEADER_BYTES,
@@ -96,7 +97,7 @@ enum henge_status store_explain(enum henge_status status, char *reason_out, size
     return status;
 }
 
-static void call_free(struct store_call *call) {
+static void call_free(struct backend_call *call) {
     if (call != NULL) {
         free(call->envelope);
         free(call->buffer);
@@ -105,8 +106,8 @@ static void call_free(struct store_call *call) {
 }
 
 /* A request that cannot be run yields a call that has already failed. */
-static struct store_call *call_create(const struct henge_store_request *request) {
-    struct store_call *call = calloc(1, sizeof(*call));
+static struct backend_call *call_create(const struct henge_store_request *request) {
+    struct backend_call *call = calloc(1, sizeof(*call));
     if (call == NULL) {
         return NULL;
     }
@@ -121,16 +122,17 @@ static struct store_call *call_create(const struct henge_store_request *request)
     }
     call->envelope_bytes = ENVELOPE_HEADER_BYTES + request->record_bytes;
     if (request->record == NULL || request->record_bytes == 0) {
-        store_call_fail(call, HENGE_INVALID, "a record must not be empty");
+        backend_call_fail(call, HENGE_INVALID, "a record must not be empty");
     } else if (request->record_bytes > HENGE_TOPOLOGY_RECORD_BYTES_MAX) {
-        store_call_fail(call, HENGE_FULL, "the record has %zu bytes, but the limit is %d",
-                        request->record_bytes, HENGE_TOPOLOGY_RECORD_BYTES_MAX);
+        backend_call_fail(call, HENGE_FULL, "the record has %zu bytes, but the limit is %d",
+                          request->record_bytes, HENGE_TOPOLOGY_RECORD_BYTES_MAX);
     } else if ((call->envelope = malloc(call->envelope_bytes)) == NULL) {
-        store_call_fail(call, HENGE_NO_MEMORY, "out of memory");
+        backend_call_fail(call, HENGE_NO_MEMORY, "out of memory");
     } else {
         memcpy(call->envelope + ENVELOPE_HEADER_BYTES, request->record, request->record_bytes);
         if (!envelope_stamp(call->envelope, call->envelope_bytes)) {
-            store_call_fail(call, HENGE_SYSTEM, "cannot generate a revision: %s", strerror(errno));
+            backend_call_fail(call, HENGE_SYSTEM, "cannot generate a revision: %s",
+                              strerror(errno));
         }
     }
     return call;
@@ -174,7 +176,7 @@ static void *worker_main(void *context) {
             pthread_cond_wait(&worker->changed, &worker->mutex);
             continue;
         }
-        struct store_call *call = worker->call;
+        struct backend_call *call = worker->call;
         worker->phase = PHASE_RUNNING;
         pthread_mutex_unlock(&worker->mutex);
         worker->backend.run(worker->backend.state, call);
@@ -214,10 +216,11 @@ static int start_thread(struct store_worker *worker) {
 
 static void worker_begin(void *context, const struct henge_store_request *request) {
     struct store_worker *worker = context;
-    struct store_call *call = call_create(request);
+    struct backend_call *call = call_create(request);
     const int error = worker->has_thread ? 0 : start_thread(worker);
     if (call != NULL && error != 0) {
-        store_call_fail(call, HENGE_SYSTEM, "cannot start the store's thread: %s", strerror(error));
+        backend_call_fail(call, HENGE_SYSTEM, "cannot start the store's thread: %s",
+                          strerror(error));
     }
     worker->deadline_ms = store_now_ms() + request->timeout_ms;
 

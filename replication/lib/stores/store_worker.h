@@ -11,7 +11,7 @@
 #include <stdatomic.h>
 
 /* One operation. It owns copies of its input, because the caller may abandon it. */
-struct store_call {
+struct backend_call {
     bool is_swap;
     char revision[HENGE_REVISION_BYTES];
     char *envelope; /* a swap's new record, as it is to be stored (envelope.h) */
@@ -24,7 +24,7 @@ struct store_call {
 
 struct store_backend {
     void *state;
-    void (*run)(void *state, struct store_call *call); /* sets call->result */
+    void (*run)(void *state, struct backend_call *call); /* sets call->result */
     void (*destroy)(void *state);
 };
 
@@ -36,18 +36,18 @@ enum henge_status store_worker_open(const struct store_backend *backend, const c
 uint64_t store_now_ms(void);
 
 /* Returns the time that the backend has left, or 0 if it must give up. */
-uint64_t store_call_remaining_ms(const struct store_call *call);
+uint64_t backend_call_remaining_ms(const struct backend_call *call);
 
 __attribute__((format(printf, 3, 4))) void
-store_call_fail(struct store_call *call, enum henge_status status, const char *format, ...);
+backend_call_fail(struct backend_call *call, enum henge_status status, const char *format, ...);
 
 /* The failures that all backends report in the same words. */
-void store_call_fail_stale(struct store_call *call);
-void store_call_fail_not_found(struct store_call *call);
-void store_call_fail_corrupt(struct store_call *call, const char *place, const char *problem);
+void backend_call_fail_stale(struct backend_call *call);
+void backend_call_fail_not_found(struct backend_call *call);
+void backend_call_fail_corrupt(struct backend_call *call, const char *place, const char *problem);
 
 /* Puts the record in call->buffer into the result, or fails the call if it is not intact. */
-bool store_call_unwrap(struct store_call *call, const char *place, size_t bytes);
+bool backend_call_unwrap(struct backend_call *call, const char *place, size_t bytes);
 
 /* Formats a reason, unless reason_out is NULL, and returns `status`. */
 __attribute__((format(printf, 4, 5))) enum henge_status store_explain(enum henge_status status,

@@ -118,7 +118,7 @@ static struct coordinator_cluster cluster_of(struct host *host) {
     const struct gossip_node *gossip = host->gossip;
     const struct henge_view *view = view_set_current(&gossip->views);
     if (managed->has_peer_changes) {
-        const struct list_link *head = record_store_in_order(host->sim->store);
+        const struct list_link *head = record_pool_in_order(host->sim->record_pool);
         managed->peers_count = 0;
         for (const struct list_link *link = head->next; link != head; link = link->next) {
             const uint32_t slot =
@@ -210,8 +210,8 @@ static void store_begin(struct host *host, const struct henge_store_request *req
     const size_t commits = sim->topology_store.commits_count;
     sim->topology_store.requests++;
     topology_blob_release(managed->result_record);
-    managed->result_record = arrives ? model_store_serve(&sim->topology_store, sim->store, request,
-                                                         sim->now_ns, &managed->result)
+    managed->result_record = arrives ? model_store_serve(&sim->topology_store, sim->record_pool,
+                                                         request, sim->now_ns, &managed->result)
                                      : NULL;
     if (sim->topology_store.commits_count > commits) {
         trace_commit(host);

@@ -22,7 +22,7 @@ static void start_old(void) {
     struct record_fields fields;
     record_fields_of(member_own(state)->record, &fields);
     boot_id_mark(fields.boot_id, &old);
-    merge_self(state, &liveness, record_store_get(state->store, &fields));
+    merge_self(state, &liveness, record_pool_get(state->record_pool, &fields));
 }
 
 /* As if it had come through a seed of 0.7.0. */

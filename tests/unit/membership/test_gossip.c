@@ -260,13 +260,13 @@ Test(gossip, an_answer_is_made_when_the_packet_has_been_heard) {
         }
         fields.payload_version++;
         fields.weight = 5 + round;
-        struct record *record = record_store_get(cluster->store, &fields);
+        struct record *record = record_pool_get(cluster->record_pool, &fields);
         struct update news = {.name_hash = record->name_hash,
                               .liveness = {record->generation, 3, .status = HENGE_ALIVE},
                               .encoded = record->encoded,
                               .encoded_bytes = record->encoded_bytes};
         wire_update_put(&writer, &news);
-        record_release(cluster->store, record);
+        record_release(cluster->record_pool, record);
         cluster_inject(cluster, 0, 1, message, bytes_written(&writer));
         record_fields_of(cluster_look(cluster, 0, 2)->record, &fields);
     }

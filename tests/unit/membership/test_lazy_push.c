@@ -217,7 +217,7 @@ enum { LARGE = 6000 };
 
 static struct table table_of(struct slot *slots, struct record *records) {
     static struct interned_member members[LARGE];
-    static struct record_store store = {.members.all = members};
+    static struct record_pool pool = {.members.all = members};
     struct random random = random_of_seed(13);
     for (uint32_t i = 0; i < LARGE; i++) {
         records[i].name_hash = random_u64(&random);
@@ -225,7 +225,8 @@ static struct table table_of(struct slot *slots, struct record *records) {
         members[i].member.record = i != MEMBER_ID_NONE ? &records[i] : NULL;
         slots[i].member = i & MEMBER_ID_MAX;
     }
-    return (struct table){.store = &store, .own.record = records, .slots = slots, .count = LARGE};
+    return (struct table){
+        .record_pool = &pool, .own.record = records, .slots = slots, .count = LARGE};
 }
 
 Test(lazy_push, a_pull_for_an_offer_brings_little_more_than_what_is_lacking) {

@@ -22,7 +22,7 @@ static void end(void) {
             cluster_kill(cluster, i);
         }
     }
-    cr_assert_eq(cluster->store->members.used, 0);
+    cr_assert_eq(cluster->record_pool->members.used, 0);
     cluster_destroy(cluster);
 }
 
@@ -39,20 +39,20 @@ static void first_believes(uint32_t subject, uint32_t version, uint8_t status) {
 }
 
 Test(member_interning, equal_members_are_one_and_a_change_is_one_nodes_own) {
-    cr_assert_eq(cluster->store->members.used, NODES);
+    cr_assert_eq(cluster->record_pool->members.used, NODES);
     cr_assert_eq(cluster_look(cluster, 0, 5), cluster_look(cluster, 1, 5));
     first_believes(5, 7, HENGE_SUSPECT);
-    cr_assert_eq(cluster->store->members.used, NODES + 1);
+    cr_assert_eq(cluster->record_pool->members.used, NODES + 1);
     cr_assert_eq(cluster_look(cluster, 0, 5)->status, HENGE_SUSPECT);
     cr_assert_eq(cluster_look(cluster, 1, 5)->status, HENGE_ALIVE);
     first_believes(5, 8, HENGE_ALIVE);
-    cr_assert_eq(cluster->store->members.used, NODES + 1);
+    cr_assert_eq(cluster->record_pool->members.used, NODES + 1);
     cr_assert_eq(cluster_look(cluster, 1, 5)->version, 0);
 }
 
 /* Other nodes take all room in the store, and the next allocation fails. */
 static void use_up_memory(void) {
-    const struct member_interning *members = &cluster->store->members;
+    const struct member_interning *members = &cluster->record_pool->members;
     for (uint32_t version = 1; MEMBER_ID_FIRST + members->used < members->capacity; version++) {
         first_believes(version, version, HENGE_ALIVE);
     }
@@ -117,10 +117,10 @@ Test(member_interning, a_packed_snapshot_is_the_table_as_it_was) {
     writer = bytes_writer_of(unpacked, BYTES);
     while (packed_next_bytes(&reader) > 0) {
         const size_t after = bytes_written(&writer) + packed_next_bytes(&reader);
-        packed_unpack(&reader, cluster->store, &writer);
+        packed_unpack(&reader, cluster->record_pool, &writer);
         cr_assert_eq(bytes_written(&writer), after);
     }
     cr_assert_eq(bytes_written(&writer), expected_bytes);
     cr_assert_arr_eq(unpacked, expected, expected_bytes);
-    packed_release(packed, packed_bytes, cluster->store);
+    packed_release(packed, packed_bytes, cluster->record_pool);
 }

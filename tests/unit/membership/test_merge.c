@@ -375,7 +375,7 @@ Test(merge, payload_versions_at_their_end_raise_the_generation) {
     record_fields_of(membership_member(membership, 0)->record, &fields);
     fields.payload_version = VERSION_MAX;
     struct liveness alive = {generation, 0, .status = HENGE_ALIVE};
-    struct record *forged = record_store_get(cluster->store, &fields);
+    struct record *forged = record_pool_get(cluster->record_pool, &fields);
     struct update update = {.name_hash = forged->name_hash,
                             .liveness = alive,
                             .encoded = forged->encoded,
@@ -397,7 +397,7 @@ Test(merge, payload_versions_at_their_end_raise_the_generation) {
     cluster->nodes[0].is_dirty = true;
     cluster_run(cluster, NS_PER_S);
     cr_assert_eq(cluster_look(cluster, 1, 0)->record->weight, 7);
-    record_release(cluster->store, forged);
+    record_release(cluster->record_pool, forged);
     cluster_destroy(cluster);
 }
 

@@ -268,7 +268,7 @@ Test(name_conflict, two_contents_of_one_payload_version_are_counted_and_the_grea
     struct record_fields fields;
     record_fields_of(membership_member(cluster->nodes[2].membership, 0)->record, &fields);
     fields.address = cluster_address(250); /* its first different byte is greater */
-    struct record *copy = record_store_get(cluster->store, &fields);
+    struct record *copy = record_pool_get(cluster->record_pool, &fields);
     uint8_t message[1448];
     struct bytes_writer writer = bytes_writer_of(message, sizeof message);
     struct message_header head = {MESSAGE_GOSSIP, 4711, 1};
@@ -289,7 +289,7 @@ Test(name_conflict, two_contents_of_one_payload_version_are_counted_and_the_grea
                             &cluster->nodes[2].address, sizeof(struct henge_address)),
                      0, "the owner raised its payload version above both");
     }
-    record_release(cluster->store, copy);
+    record_release(cluster->record_pool, copy);
     cluster_destroy(cluster);
 }
 

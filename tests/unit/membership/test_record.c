@@ -7,15 +7,15 @@
 #include <string.h>
 
 static struct memory memory;
-static struct record_store *store;
+static struct record_pool *pool;
 
 static void setup(void) {
     memory_init(&memory, NULL);
-    store = record_store_create(&memory);
+    pool = record_pool_create(&memory);
 }
 
 static void teardown(void) {
-    record_store_destroy(store);
+    record_pool_destroy(pool);
     cr_assert_eq(atomic_load(&memory.held_bytes[HENGE_MEMORY_MEMBER]), 0);
 }
 
@@ -85,14 +85,14 @@ Test(record, brings_choices_if_there_are_any) {
     cr_assert_eq(back.ring_state, HENGE_RING_DRAINING);
     cr_assert_eq(back.choices_bytes, 3);
     cr_assert_eq(memcmp(back.choices, choices, 3), 0);
-    struct record *record = record_store_get(store, &back);
+    struct record *record = record_pool_get(pool, &back);
     cr_assert_eq(record->choices_bytes, 3);
     cr_assert_eq(memcmp(record_choices(record), choices, 3), 0);
     struct record_fields loose;
     record_fields_of(record, &loose);
-    cr_assert_eq(record_store_get(store, &loose), record);
-    record_release(store, record);
-    record_release(store, record);
+    cr_assert_eq(record_pool_get(pool, &loose), record);
+    record_release(pool, record);
+    record_release(pool, record);
     for (size_t cut = 0; cut < size; cut++) {
         reader = bytes_reader_of(bytes, cut);
         cr_assert_not(record_decode(&reader, &back), "cut at %zu", cut);
@@ -112,7 +112,7 @@ Test(record, every_part_is_found_behind_the_shortest_and_the_longest_head) {
         fields.choices = many;
         fields.choices_bytes = (uint8_t)((form & 4) != 0 ? HENGE_RING_CHOICES_BYTES : 0);
         memset(fields.leave_commitment, 0xab, RECORD_PROOF_BYTES);
-        struct record *record = record_store_get(store, &fields);
+        struct record *record = record_pool_get(pool, &fields);
         cr_assert_eq(memcmp(record_choices(record), many, fields.choices_bytes), 0);
         cr_assert_arr_eq(record_boot_id(record), fields.boot_id, RECORD_BOOT_BYTES);
         cr_assert_arr_eq(record_leave_commitment(record), fields.leave_commitment,
@@ -121,7 +121,7 @@ Test(record, every_part_is_found_behind_the_shortest_and_the_longest_head) {
         cr_assert_str_eq(record_region(record), "");
         cr_assert_str_eq(record_zone(record), "zone-a");
         cr_assert_str_eq(record_metadata(record)[1], "ssd");
-        record_release(store, record);
+        record_release(pool, record);
     }
 }
 
@@ -207,7 +207,7 @@ Test(record, every_limit_is_named) {
         const char *reason = record_fields_check(&bad[i]);
         cr_assert_not_null(reason, "case %zu", i);
         cr_assert_not_null(strstr(reason, names[i]), "case %zu: %s", i, reason);
-        cr_assert_null(record_store_get(store, &bad[i]));
+        cr_assert_null(record_pool_get(pool, &bad[i]));
     }
 }
 
@@ -229,82 +229,82 @@ Test(record, the_largest_that_is_allowed_fits) {
     fields.metadata[0].value_bytes = 800;
     cr_assert_null(record_fields_check(&fields));
     cr_assert_leq(record_encoding_bytes(&fields), RECORD_ENCODED_BYTES_MAX);
-    struct record *record = record_store_get(store, &fields);
+    struct record *record = record_pool_get(pool, &fields);
     cr_assert_not_null(record);
-    record_release(store, record);
+    record_release(pool, record);
 }
 
 Test(record, equal_contents_are_one_object) {
     struct record_fields fields = sample();
-    struct record *first = record_store_get(store, &fields);
-    struct record *second = record_store_get(store, &fields);
+    struct record *first = record_pool_get(pool, &fields);
+    struct record *second = record_pool_get(pool, &fields);
     cr_assert_eq(first, second);
     cr_assert_eq(first->references, 2);
     fields.weight = 3;
-    struct record *third = record_store_get(store, &fields);
+    struct record *third = record_pool_get(pool, &fields);
     cr_assert_neq(first, third);
     cr_assert_str_eq(first->name, "alpha.1");
     cr_assert_str_eq(record_metadata(first)[2], "rack");
     cr_assert_str_eq(record_metadata(first)[3], "");
-    record_release(store, first);
+    record_release(pool, first);
     cr_assert_str_eq(record_zone(second), "zone-a", "still referred to");
-    record_release(store, second);
-    record_release(store, third);
+    record_release(pool, second);
+    record_release(pool, third);
 }
 
 Test(record, loose_form_of_a_record_makes_the_same_record) {
     struct record_fields fields = sample(), loose;
-    struct record *record = record_store_get(store, &fields);
+    struct record *record = record_pool_get(pool, &fields);
     record_fields_of(record, &loose);
-    struct record *again = record_store_get(store, &loose);
+    struct record *again = record_pool_get(pool, &loose);
     cr_assert_eq(record, again);
-    record_release(store, record);
-    record_release(store, again);
+    record_release(pool, record);
+    record_release(pool, again);
 }
 
 /* Both ways to get a decoded record give the same object. Its bytes find it, and other bytes do
  * not. */
 Test(record, a_payload_kept_for_a_later_generation_is_not_shared) {
     struct record_fields fields = sample();
-    struct record *record = record_store_get(store, &fields);
+    struct record *record = record_pool_get(pool, &fields);
     cr_assert_eq(record->held_generation, record->generation);
-    struct record *later = record_store_get_later(store, record, 99);
+    struct record *later = record_pool_get_later(pool, record, 99);
     cr_assert_eq(later->held_generation, 99);
     cr_assert_eq(later->generation, 77);
     cr_assert_eq(later->encoded_bytes, record->encoded_bytes);
     cr_assert_arr_eq(later->encoded, record->encoded, record->encoded_bytes);
     cr_assert_str_eq(later->name, record->name);
-    cr_assert_eq(record_store_find(store, record->encoded, record->encoded_bytes), record);
-    record_release(store, record);
-    record_release(store, later);
+    cr_assert_eq(record_pool_find(pool, record->encoded, record->encoded_bytes), record);
+    record_release(pool, record);
+    record_release(pool, later);
 }
 
 Test(record, is_found_by_its_encoding) {
     struct record_fields fields = sample(), decoded;
-    struct record *record = record_store_get(store, &fields);
+    struct record *record = record_pool_get(pool, &fields);
     uint8_t bytes[RECORD_ENCODED_BYTES_MAX];
     size_t count = record->encoded_bytes;
     memcpy(bytes, record->encoded, count);
-    cr_assert_eq(record_store_find(store, bytes, count), record);
+    cr_assert_eq(record_pool_find(pool, bytes, count), record);
     cr_assert_eq(record->references, 1, "nothing is counted");
     struct bytes_reader reader = bytes_reader_of(bytes, count);
     cr_assert(record_decode(&reader, &decoded));
-    cr_assert_eq(record_store_get_decoded(store, &decoded, bytes, count), record);
-    record_release(store, record);
-    cr_assert_null(record_store_find(store, bytes, count - 1));
+    cr_assert_eq(record_pool_get_decoded(pool, &decoded, bytes, count), record);
+    record_release(pool, record);
+    cr_assert_null(record_pool_find(pool, bytes, count - 1));
     for (size_t i = 0; i < count; i++) {
         bytes[i] ^= 1;
-        cr_assert_null(record_store_find(store, bytes, count), "byte %zu", i);
+        cr_assert_null(record_pool_find(pool, bytes, count), "byte %zu", i);
         bytes[i] ^= 1;
     }
-    record_release(store, record);
-    cr_assert_null(record_store_find(store, bytes, count), "nobody holds it any more");
-    record = record_store_get_decoded(store, &decoded, bytes, count);
+    record_release(pool, record);
+    cr_assert_null(record_pool_find(pool, bytes, count), "nobody holds it any more");
+    record = record_pool_get_decoded(pool, &decoded, bytes, count);
     cr_assert_eq(record->encoded_bytes, count);
     cr_assert_arr_eq(record->encoded, bytes, count);
     cr_assert_str_eq(record_metadata(record)[2], "rack");
-    cr_assert_eq(record_store_find(store, bytes, count), record);
-    record_release(store, record);
+    cr_assert_eq(record_pool_find(pool, bytes, count), record);
+    record_release(pool, record);
 }
 
 Test(record, a_store_of_many_gives_all_memory_back) {
@@ -318,12 +318,12 @@ Test(record, a_store_of_many_gives_all_memory_back) {
             (void)snprintf(name[i], sizeof name[i], "n%zu", i);
             fields.name = name[i];
             fields.name_bytes = (uint8_t)strlen(name[i]);
-            records[i] = record_store_get(store, &fields);
+            records[i] = record_pool_get(pool, &fields);
             cr_assert_not_null(records[i]);
         }
         cr_assert_gt(atomic_load(&memory.held_bytes[HENGE_MEMORY_MEMBER]), empty);
         for (size_t i = 0; i < COUNT; i++) {
-            record_release(store, records[(i * 7) % COUNT]);
+            record_release(pool, records[(i * 7) % COUNT]);
         }
     }
 }
@@ -342,15 +342,15 @@ Test(record, the_store_keeps_its_records_in_the_order_of_names) {
             fields.name_bytes =
                 (uint8_t)snprintf(name, sizeof(name), "n%u", (unsigned)random_below(&random, HELD));
             fields.generation = random_u64(&random) | 1;
-            record_release(store, *held);
-            *held = record_store_get(store, &fields);
+            record_release(pool, *held);
+            *held = record_pool_get(pool, &fields);
         }
         uint32_t missing = 0;
         for (size_t i = 0; i < HELD; i++) {
             missing += records[i] != NULL;
         }
         const char *before = "";
-        const struct list_link *head = record_store_in_order(store);
+        const struct list_link *head = record_pool_in_order(pool);
         for (const struct list_link *link = head->next; link != head; link = link->next) {
             const struct record *record = LIST_ITEM(link, struct record, order);
             cr_assert_leq(strcmp(before, record->name), 0);
@@ -366,10 +366,10 @@ Test(record, no_memory_is_an_answer) {
     struct record *record = NULL;
     for (int64_t after = 0; record == NULL; after++) {
         cr_assert_lt(after, 8);
-        cr_assert(store->names.count == 0 || store->names.all[0].references == 0);
-        cr_assert(store->zones.count == 0 || store->zones.all[0].references == 0);
+        cr_assert(pool->names.count == 0 || pool->names.all[0].references == 0);
+        cr_assert(pool->zones.count == 0 || pool->zones.all[0].references == 0);
         memory_fail_after(&memory, after);
-        record = record_store_get(store, &fields);
+        record = record_pool_get(pool, &fields);
     }
-    record_release(store, record);
+    record_release(pool, record);
 }

@@ -228,7 +228,7 @@ Test(small_modules, every_allocation_may_fail) {
 }
 
 Test(small_modules, create_without_memory_gives_null_and_leaks_nothing) {
-    struct record_store *store = record_store_create(&memory);
+    struct record_pool *pool = record_pool_create(&memory);
     struct record_fields self = {.name = "a",
                                  .name_bytes = 1,
                                  .role = "",
@@ -242,16 +242,16 @@ Test(small_modules, create_without_memory_gives_null_and_leaks_nothing) {
     uint32_t refused = 0;
     for (int64_t after = 0; after < 12; after++) {
         memory_fail_after(&memory, after);
-        struct membership *membership = membership_create(&settings, &observer, store, &memory, 5);
+        struct membership *membership = membership_create(&settings, &observer, pool, &memory, 5);
         memory_fail_after(&memory, -1);
         refused += membership == NULL;
         membership_destroy(membership);
     }
     cr_assert_geq(refused, 5);
     self.vnodes = 0;
-    cr_assert_null(membership_create(&settings, &observer, store, &memory, 5));
+    cr_assert_null(membership_create(&settings, &observer, pool, &memory, 5));
     self.vnodes = 1;
     settings.payload_bytes_max = 100;
-    cr_assert_null(membership_create(&settings, &observer, store, &memory, 5), "fits nowhere");
-    record_store_destroy(store);
+    cr_assert_null(membership_create(&settings, &observer, pool, &memory, 5), "fits nowhere");
+    record_pool_destroy(pool);
 }

@@ -63,8 +63,8 @@ static struct membership *create_membership(uint64_t now_ns) {
     settings.membership.wall_ms = generation;
     const struct membership_observer observer = {.on_change = on_change,
                                                  .on_partitioned = on_partitioned};
-    return membership_create(&settings.membership, &observer, parts.pools.store, &parts.memory,
-                             now_ns);
+    return membership_create(&settings.membership, &observer, parts.pools.record_pool,
+                             &parts.memory, now_ns);
 }
 
 void parts_init(void) {
@@ -76,7 +76,7 @@ void parts_init(void) {
     parts = (struct parts){0};
     memory_init(memory, NULL);
     parts.pools =
-        (struct view_pools){memory, record_store_create(memory), ring_cache_create(memory)};
+        (struct view_pools){memory, record_pool_create(memory), ring_cache_create(memory)};
     parts.epochs = epoch_domain_create(memory, READERS);
     for (uint32_t i = 0; i < READERS; i++) {
         parts.readers[i] = epoch_reader_create(parts.epochs);
@@ -112,7 +112,7 @@ void parts_deinit(void) {
     slot_map_clear(&parts.slots);
     slot_quarantine_deinit(&parts.quarantine);
     membership_destroy(parts.membership);
-    record_store_destroy(parts.pools.store);
+    record_pool_destroy(parts.pools.record_pool);
     ring_cache_destroy(parts.pools.ring_cache);
     for (int tag = 0; tag < HENGE_MEMORY_TAG_COUNT; tag++) {
         cr_assert_eq(parts.memory.held_bytes[tag], 0, "memory with tag %d has leaked", tag);

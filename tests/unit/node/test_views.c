@@ -135,8 +135,8 @@ Test(view_build, equal_parts_are_shared_and_freed_with_their_last_reference) {
     const struct view_member *other = view_part_get(cache, copy, VIEW_PART_MEMBERS);
     cr_assert_eq(same, view->parts[0]);
     cr_assert(other != NULL && other != same && other[7].version == copy[7].version);
-    view_part_release(cache, parts.views.pools.store, same);
-    view_part_release(cache, parts.views.pools.store, other);
+    view_part_release(cache, parts.views.pools.record_pool, same);
+    view_part_release(cache, parts.views.pools.record_pool, other);
     cr_assert_eq(cache->view_parts.count, count);
     check_matches_table(view);
 }

@@ -62,11 +62,11 @@ void world_begin_as(const struct gossip_node_settings *settings) {
     world.outbox.begin = no_room;
     world.epochs = epoch_domain_create(&world.memory, 4);
     world.reader = epoch_reader_create(world.epochs);
-    world.store = record_store_create(&world.memory);
+    world.record_pool = record_pool_create(&world.memory);
     world.rings = ring_cache_create(&world.memory);
     cr_assert(live_status_init(&world.live_status, &world.memory, WORLD_MEMBERS_MAX));
     const struct gossip_commons commons = {.memory = &world.memory,
-                                           .store = world.store,
+                                           .record_pool = world.record_pool,
                                            .rings = world.rings,
                                            .epochs = world.epochs};
     world.node = gossip_node_create(settings, &hooks, &world.live_status, &commons, world.now_ns);
@@ -83,7 +83,7 @@ void world_end(void) {
     epoch_reader_destroy(world.reader);
     epoch_domain_destroy(world.epochs);
     gossip_node_destroy(world.node);
-    record_store_destroy(world.store);
+    record_pool_destroy(world.record_pool);
     ring_cache_destroy(world.rings);
     live_status_deinit(&world.live_status, &world.memory);
 }

@@ -15,7 +15,7 @@ struct world {
     struct memory memory;
     struct epoch_domain *epochs;
     struct epoch_reader *reader;
-    struct record_store *store;
+    struct record_pool *record_pool;
     struct ring_cache *rings;
     struct live_status live_status;
     struct gossip_node *node;

@@ -20,7 +20,7 @@ enum {
 static struct scale {
     struct memory memory, shared; /* the node's, and the records' */
     struct epoch_domain *epochs;
-    struct record_store *store;
+    struct record_pool *record_pool;
     struct ring_cache *rings;
     struct live_status live_status;
     struct gossip_node *node;
@@ -83,10 +83,10 @@ static void begin(void) {
     memory_init(&scale.shared, NULL);
     scale.outbox.begin = no_room;
     scale.epochs = epoch_domain_create(&scale.shared, 4);
-    scale.store = record_store_create(&scale.shared);
+    scale.record_pool = record_pool_create(&scale.shared);
     scale.rings = ring_cache_create(&scale.shared);
     const struct gossip_commons commons = {.memory = &scale.memory,
-                                           .store = scale.store,
+                                           .record_pool = scale.record_pool,
                                            .rings = scale.rings,
                                            .epochs = scale.epochs};
     cr_assert(live_status_init(&scale.live_status, &scale.shared, 0));
@@ -97,7 +97,7 @@ static void begin(void) {
 static void end(void) {
     gossip_node_destroy(scale.node);
     epoch_domain_destroy(scale.epochs);
-    record_store_destroy(scale.store);
+    record_pool_destroy(scale.record_pool);
     ring_cache_destroy(scale.rings);
     live_status_deinit(&scale.live_status, &scale.shared);
 }

@@ -120,7 +120,8 @@ Test(gossip_topology, the_nodes_of_a_thread_share_the_decoded_record) {
     follow_record(&record);
     const struct record_fields self = fields_of("m0001", GENERATION, 1001);
     const struct gossip_node_settings settings = world_settings(&self);
-    const struct gossip_commons commons = {&world.memory, world.store, world.rings, world.epochs};
+    const struct gossip_commons commons = {&world.memory, world.record_pool, world.rings,
+                                           world.epochs};
     struct live_status status;
     cr_assert(live_status_init(&status, &world.memory, WORLD_MEMBERS_MAX));
     struct gossip_node *other =

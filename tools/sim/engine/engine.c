@@ -82,12 +82,12 @@ struct sim *sim_create(const struct sim_settings *settings) {
     sim->touched = sim_zeroed(hosts, sizeof(*sim->touched));
     sim->residents = sim_zeroed(hosts, sizeof(*sim->residents));
     sim->addresses_count = sim->addresses_capacity = hosts;
-    sim->store = record_store_create(&sim->nodes_memory);
+    sim->record_pool = record_pool_create(&sim->nodes_memory);
     sim->peer_interning = peer_interning_create(&sim->nodes_memory);
     sim->rings = ring_cache_create(&sim->nodes_memory);
     sim->epochs = epoch_domain_create(&sim->memory, 1);
     bool has_names = map_init(&sim->names, &sim->memory, hosts, HENGE_MEMORY_CORE);
-    ASSERT(sim->store && sim->peer_interning && sim->rings && sim->epochs && has_names);
+    ASSERT(sim->record_pool && sim->peer_interning && sim->rings && sim->epochs && has_names);
     for (uint32_t number = 0; number < hosts; number++) {
         host_init(sim, number);
     }
@@ -118,7 +118,7 @@ void sim_destroy(struct sim *sim) {
     }
     uplinks_destroy(sim);
     model_store_deinit(&sim->topology_store);
-    record_store_destroy(sim->store);
+    record_pool_destroy(sim->record_pool);
     peer_interning_destroy(sim->peer_interning);
     ring_cache_destroy(sim->rings);
     epoch_domain_destroy(sim->epochs);

@@ -162,7 +162,7 @@ struct sim {
     struct sim_settings settings;
     struct memory memory;       /* of what the engine takes from core/ */
     struct memory nodes_memory; /* of the nodes */
-    struct record_store *store;
+    struct record_pool *record_pool;
     struct ring_cache *rings;
     struct peer_interning *peer_interning;
     struct epoch_domain *epochs;

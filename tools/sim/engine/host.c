@@ -183,7 +183,7 @@ static void member_changed(void *host, const struct member_change *change) {
 static void halves_create(struct host *host, const struct henge_config *config, uint64_t now_ns) {
     struct sim *sim = host->sim;
     const struct gossip_commons commons = {.memory = &sim->nodes_memory,
-                                           .store = sim->store,
+                                           .record_pool = sim->record_pool,
                                            .rings = sim->rings,
                                            .epochs = sim->epochs};
     struct record_fields self;

@@ -13,7 +13,7 @@ static void revision_write(const struct model_store *store, char out[HENGE_REVIS
     }
 }
 
-static void commit(struct model_store *store, struct record_store *blobs,
+static void commit(struct model_store *store, struct record_pool *blobs,
                    const struct henge_store_request *request, uint64_t now_ns) {
     uint64_t cluster_id, epoch;
     const enum henge_status status =
@@ -28,7 +28,7 @@ static void commit(struct model_store *store, struct record_store *blobs,
     store->commits[store->commits_count++] = (struct sim_commit){store->record->id, now_ns};
 }
 
-struct topology_blob *model_store_serve(struct model_store *store, struct record_store *blobs,
+struct topology_blob *model_store_serve(struct model_store *store, struct record_pool *blobs,
                                         const struct henge_store_request *request, uint64_t now_ns,
                                         struct henge_store_result *result_out) {
     *result_out = (struct henge_store_result){.status = HENGE_OK};

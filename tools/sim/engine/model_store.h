@@ -20,7 +20,7 @@ struct model_store {
 };
 
 /* Carries out a request. Returns a reference to the bytes of result_out->record, or NULL. */
-struct topology_blob *model_store_serve(struct model_store *store, struct record_store *blobs,
+struct topology_blob *model_store_serve(struct model_store *store, struct record_pool *blobs,
                                         const struct henge_store_request *request, uint64_t now_ns,
                                         struct henge_store_result *result_out);
 void model_store_deinit(struct model_store *store);

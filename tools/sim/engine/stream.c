@@ -179,7 +179,7 @@ static size_t record_bytes(const struct flow *flow) {
 static size_t record_read(struct sim *sim, struct flow *flow) {
     struct bytes_writer writer = bytes_writer_of(sim->message, sizeof(sim->message));
     if (flow->is_packed) {
-        packed_unpack(&flow->reader, sim->store, &writer);
+        packed_unpack(&flow->reader, sim->record_pool, &writer);
     } else {
         const size_t bytes = bytes_get_u16(&flow->reader.bytes);
         const uint8_t *message = bytes_get(&flow->reader.bytes, bytes);

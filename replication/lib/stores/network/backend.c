@@ -11,34 +11,34 @@
 
 enum { PAUSE_MS = 100, PAUSE_STEP_MS = 20 };
 
-static void pause_before_retry(const struct store_call *call) {
-    for (int ms = 0; ms < PAUSE_MS && store_call_remaining_ms(call) > 0; ms += PAUSE_STEP_MS) {
+static void pause_before_retry(const struct backend_call *call) {
+    for (int ms = 0; ms < PAUSE_MS && backend_call_remaining_ms(call) > 0; ms += PAUSE_STEP_MS) {
         (void)nanosleep(&(struct timespec){.tv_nsec = PAUSE_STEP_MS * 1000000L}, NULL);
     }
 }
 
 /* Unlike most failures, bad credentials are not worth retrying within a call. */
-static bool has_bad_credentials(const struct store_call *call) {
+static bool has_bad_credentials(const struct backend_call *call) {
     const enum henge_status status = call->result.status;
     return status == HENGE_REFUSED || status == HENGE_INVALID;
 }
 
 /* An attempt that the deadline cuts short does not replace the error in an earlier response. */
-static enum attempt try_endpoint(struct network_store *store, struct store_call *call) {
+static enum attempt try_endpoint(struct network_store *store, struct backend_call *call) {
     const struct henge_store_result earlier = call->result;
     const enum attempt outcome = store->url.scheme->protocol->attempt(store, call);
     if (call->result.status == HENGE_TIMEOUT && earlier.status != HENGE_TIMEOUT &&
-        store_call_remaining_ms(call) == 0) {
+        backend_call_remaining_ms(call) == 0) {
         call->result = earlier;
     }
     return outcome;
 }
 
 /* Tries each endpoint at most once. Returns whether the call's result is final. */
-static bool try_endpoints(struct network_store *store, struct store_call *call) {
+static bool try_endpoints(struct network_store *store, struct backend_call *call) {
     size_t refusals = 0;
     for (size_t i = 0; i < store->url.endpoints_count; i++) {
-        if (store_call_remaining_ms(call) == 0) {
+        if (backend_call_remaining_ms(call) == 0) {
             return true;
         }
         if (store_now_ms() >= store->retry_ms[store->endpoint]) {
@@ -53,27 +53,28 @@ static bool try_endpoints(struct network_store *store, struct store_call *call) 
 }
 
 /* Sets the result for a call that sends no request. */
-static void fail_unsent(const struct network_store *store, struct store_call *call) {
+static void fail_unsent(const struct network_store *store, struct backend_call *call) {
     if (store_now_ms() < store->retry_ms[store->endpoint]) {
-        store_call_fail(call, HENGE_TIMEOUT,
-                        "%s is overloaded and has asked its clients to back off",
-                        store->url.endpoints[store->endpoint]);
+        backend_call_fail(call, HENGE_TIMEOUT,
+                          "%s is overloaded and has asked its clients to back off",
+                          store->url.endpoints[store->endpoint]);
     } else {
-        store_call_fail(call, HENGE_TIMEOUT, "the timeout expired before a request could be sent");
+        backend_call_fail(call, HENGE_TIMEOUT,
+                          "the timeout expired before a request could be sent");
     }
 }
 
 /* A server does not report why it rejected a client certificate, so look for the cause in the local
  * files. */
-static void blame_tls_files(struct network_store *store, struct store_call *call) {
+static void blame_tls_files(struct network_store *store, struct backend_call *call) {
     char reason[HENGE_REASON_BYTES];
     if (!tls_paths_check(&store->tls, reason)) {
-        store_call_fail(call, HENGE_INVALID, "%s", reason);
+        backend_call_fail(call, HENGE_INVALID, "%s", reason);
     }
     http_client_forget_tls_files(store->client);
 }
 
-static void run(void *state, struct store_call *call) {
+static void run(void *state, struct backend_call *call) {
     struct network_store *store = state;
     store->writes_in_doubt = 0;
     if (!http_client_refresh(store, call)) {
@@ -90,8 +91,8 @@ static void run(void *state, struct store_call *call) {
      * result. */
     if (store->writes_in_doubt > 0 && call->result.status != HENGE_OK) {
         const struct henge_store_result last = call->result;
-        store_call_fail(call, last.status == HENGE_SYSTEM ? HENGE_SYSTEM : HENGE_TIMEOUT,
-                        "the write was not confirmed and may have been applied: %s", last.reason);
+        backend_call_fail(call, last.status == HENGE_SYSTEM ? HENGE_SYSTEM : HENGE_TIMEOUT,
+                          "the write was not confirmed and may have been applied: %s", last.reason);
     }
 }
 

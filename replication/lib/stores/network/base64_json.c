@@ -15,12 +15,12 @@ json_t *base64_json(const char *bytes, size_t size) {
     return string;
 }
 
-bool base64_json_unwrap(struct store_call *call, const char *place, const json_t *string) {
+bool base64_json_unwrap(struct backend_call *call, const char *place, const json_t *string) {
     const size_t length = json_string_length(string);
     free(call->buffer);
     call->buffer = malloc(length + 1);
     if (call->buffer == NULL) {
-        store_call_fail(call, HENGE_NO_MEMORY, "out of memory");
+        backend_call_fail(call, HENGE_NO_MEMORY, "out of memory");
         return false;
     }
     size_t bytes = 0;
@@ -29,5 +29,5 @@ bool base64_json_unwrap(struct store_call *call, const char *place, const json_t
                           NULL, &bytes, NULL, sodium_base64_VARIANT_ORIGINAL) != 0) {
         bytes = 0;
     }
-    return store_call_unwrap(call, place, bytes);
+    return backend_call_unwrap(call, place, bytes);
 }

@@ -10,6 +10,6 @@
 json_t *base64_json(const char *bytes, size_t size);
 
 /* Decodes an envelope into call->buffer and unwraps it, or fails the call. `string` may be NULL. */
-bool base64_json_unwrap(struct store_call *call, const char *place, const json_t *string);
+bool base64_json_unwrap(struct backend_call *call, const char *place, const json_t *string);
 
 #endif

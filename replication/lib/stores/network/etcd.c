@@ -49,7 +49,7 @@ static bool is_gateway_disconnected(const struct http_response *response) {
 
 /* Fails the call. Returns ATTEMPT_DONE only if etcd is certain to have finished processing the
  * request. */
-static enum attempt fail(const struct network_store *store, struct store_call *call,
+static enum attempt fail(const struct network_store *store, struct backend_call *call,
                          const struct http_response *response) {
     if (needs_new_token(response) || mentions(response, "authentication failed")) {
         http_fail(store, call, HENGE_REFUSED, response, "check USER:PASSWORD in password_file");
@@ -97,7 +97,8 @@ static bool read_password(const char *path, char line_out[STORE_SECRET_BYTES],
 }
 
 /* Sets is_authenticated on success. */
-static enum attempt log_in(struct network_store *store, struct store_call *call, const char *line) {
+static enum attempt log_in(struct network_store *store, struct backend_call *call,
+                           const char *line) {
     const char *colon = strchr(line, ':');
     json_t *body =
         json_pack("{ss%ss}", "name", line, (size_t)(colon - line), "password", colon + 1);
@@ -107,7 +108,8 @@ static enum attempt log_in(struct network_store *store, struct store_call *call,
     enum attempt outcome = ATTEMPT_AGAIN;
     store->token[0] = '\0';
     if (body == NULL) {
-        store_call_fail(call, HENGE_INVALID, "the store's password_file is not UTF-8; convert it");
+        backend_call_fail(call, HENGE_INVALID,
+                          "the store's password_file is not UTF-8; convert it");
     } else if (http_exchange(store, call, &request, &response)) {
         const char *token = json_string_value(json_object_get(response.body, "token"));
         if (is_valid_token(token) || mentions(&response, "authentication is not enabled")) {
@@ -130,12 +132,12 @@ static enum attempt log_in(struct network_store *store, struct store_call *call,
 /* The file is read each time, so the password can be rotated. Spaces and quotes around the line are
  * usually an accident, but may be part of the password, so they are removed only if it is
  * rejected. */
-static enum attempt authenticate(struct network_store *store, struct store_call *call) {
+static enum attempt authenticate(struct network_store *store, struct backend_call *call) {
     char line[STORE_SECRET_BYTES];
     char reason[HENGE_REASON_BYTES];
     enum attempt outcome = ATTEMPT_DONE;
     if (!read_password(store->password_file, line, reason)) {
-        store_call_fail(call, HENGE_INVALID, "%s", reason);
+        backend_call_fail(call, HENGE_INVALID, "%s", reason);
     } else {
         outcome = log_in(store, call, line);
         if (!store->is_authenticated && outcome == ATTEMPT_DONE && credential_trim(line)) {
@@ -172,7 +174,7 @@ static json_t *comparisons(json_t *key, const char *revision) {
                      compare_value(key, "LESS", nonce, '-' + 1));
 }
 
-static json_t *transaction(const struct network_store *store, const struct store_call *call) {
+static json_t *transaction(const struct network_store *store, const struct backend_call *call) {
     json_t *key = base64_json(store->url.path, strlen(store->url.path));
     json_t *body = call->is_swap
                        ? json_pack("{sos[{s{sOso}}]}", "compare", comparisons(key, call->revision),
@@ -184,12 +186,13 @@ static json_t *transaction(const struct network_store *store, const struct store
     return body;
 }
 
-static void set_revision(struct store_call *call, const char *envelope, const char *number) {
+static void set_revision(struct backend_call *call, const char *envelope, const char *number) {
     (void)snprintf(call->result.revision, sizeof(call->result.revision), "%.32s-%.20s",
                    envelope + ENVELOPE_NONCE_OFFSET, number);
 }
 
-static void finish_read(const struct network_store *store, struct store_call *call, json_t *body) {
+static void finish_read(const struct network_store *store, struct backend_call *call,
+                        json_t *body) {
     const bool is_unchanged = json_is_true(json_object_get(body, "succeeded"));
     json_t *range =
         json_object_get(json_array_get(json_object_get(body, "responses"), 0), "response_range");
@@ -199,10 +202,10 @@ static void finish_read(const struct network_store *store, struct store_call *ca
         call->result = (struct henge_store_result){.status = HENGE_OK};
         memcpy(call->result.revision, call->revision, HENGE_REVISION_BYTES);
     } else if (is_unchanged || (range != NULL && pair == NULL)) {
-        store_call_fail_not_found(call);
+        backend_call_fail_not_found(call);
     } else if (number == NULL) {
-        store_call_fail(call, HENGE_SYSTEM, "%s sent a malformed response",
-                        store->url.endpoints[store->endpoint]);
+        backend_call_fail(call, HENGE_SYSTEM, "%s sent a malformed response",
+                          store->url.endpoints[store->endpoint]);
     } else if (base64_json_unwrap(call, store->place, json_object_get(pair, "value"))) {
         set_revision(call, call->buffer, number);
     }
@@ -210,7 +213,7 @@ static void finish_read(const struct network_store *store, struct store_call *ca
 
 /* Takes ownership of the body. Returns the response's body, or NULL, and leaves the call's result
  * unchanged. */
-static json_t *query(struct network_store *store, struct store_call *call, const char *path,
+static json_t *query(struct network_store *store, struct backend_call *call, const char *path,
                      json_t *body) {
     const struct henge_store_result result = call->result;
     const struct http_request request = {.method = "POST", .path = path, .body = body};
@@ -223,7 +226,7 @@ static json_t *query(struct network_store *store, struct store_call *call, const
 
 /* etcd applies the write that exceeds its quota, although it reports an error. Returns whether the
  * key shows what became of the call's write, and corrects the result if it was applied. */
-static bool settle_over_quota(struct network_store *store, struct store_call *call) {
+static bool settle_over_quota(struct network_store *store, struct backend_call *call) {
     json_t *range =
         query(store, call, "/v3/kv/range",
               json_pack("{so}", "key", base64_json(store->url.path, strlen(store->url.path))));
@@ -246,7 +249,7 @@ static bool settle_over_quota(struct network_store *store, struct store_call *ca
 
 /* While the alarm is raised, etcd rejects any transaction that contains a write, even if its
  * comparison fails, as this one always does. */
-static bool rejects_writes(struct network_store *store, struct store_call *call) {
+static bool rejects_writes(struct network_store *store, struct backend_call *call) {
     json_t *key = base64_json(store->url.path, strlen(store->url.path));
     json_t *response =
         query(store, call, "/v3/kv/txn",
@@ -260,7 +263,7 @@ static bool rejects_writes(struct network_store *store, struct store_call *call)
 
 /* Some releases show the status only to root. The trial write needs no more than access to the key,
  * but it goes through etcd's log, so it is only the fallback. */
-static bool has_space_alarm(struct network_store *store, struct store_call *call) {
+static bool has_space_alarm(struct network_store *store, struct backend_call *call) {
     json_t *status = query(store, call, "/v3/maintenance/status", json_object());
     const json_t *errors = json_object_get(status, "errors");
     bool has_alarm =
@@ -273,18 +276,18 @@ static bool has_space_alarm(struct network_store *store, struct store_call *call
 }
 
 /* Reads succeed while etcd rejects all writes, which would go unnoticed until a failover is due. */
-static void check_alarms(struct network_store *store, struct store_call *call) {
+static void check_alarms(struct network_store *store, struct backend_call *call) {
     if (has_space_alarm(store, call)) {
-        store_call_fail(call, HENGE_FULL,
-                        "etcd has raised its NOSPACE alarm (" QUOTA_ERROR ") and "
-                        "rejects all writes; " QUOTA_REMEDY);
+        backend_call_fail(call, HENGE_FULL,
+                          "etcd has raised its NOSPACE alarm (" QUOTA_ERROR ") and "
+                          "rejects all writes; " QUOTA_REMEDY);
     } else {
         store->alarm_check_ms = store_now_ms() + ALARM_CHECK_MS;
     }
 }
 
 /* Clears is_authenticated if the token was rejected. */
-static enum attempt transact(struct network_store *store, struct store_call *call) {
+static enum attempt transact(struct network_store *store, struct backend_call *call) {
     json_t *body = transaction(store, call);
     const struct http_request request = {.method = "POST",
                                          .path = "/v3/kv/txn",
@@ -309,7 +312,7 @@ static enum attempt transact(struct network_store *store, struct store_call *cal
         call->result = (struct henge_store_result){.status = HENGE_OK};
         set_revision(call, call->envelope, number);
     } else {
-        store_call_fail_stale(call);
+        backend_call_fail_stale(call);
     }
     bool is_settled = call->is_swap && outcome == ATTEMPT_DONE;
     if (mentions(&response, QUOTA_ERROR)) {
@@ -321,7 +324,7 @@ static enum attempt transact(struct network_store *store, struct store_call *cal
     return outcome;
 }
 
-static enum attempt transact_as_user(struct network_store *store, struct store_call *call) {
+static enum attempt transact_as_user(struct network_store *store, struct backend_call *call) {
     if (store->password_file[0] == '\0') {
         return transact(store, call);
     }
@@ -338,7 +341,7 @@ static enum attempt transact_as_user(struct network_store *store, struct store_c
     return store->is_authenticated ? transact(store, call) : outcome;
 }
 
-static enum attempt attempt(struct network_store *store, struct store_call *call) {
+static enum attempt attempt(struct network_store *store, struct backend_call *call) {
     const enum attempt outcome = transact_as_user(store, call);
     const enum henge_status status = call->result.status;
     if (!call->is_swap && (status == HENGE_OK || status == HENGE_NOT_FOUND) &&

@@ -162,7 +162,7 @@ static void pass_tls_files(const struct http_client *client) {
 #endif
 }
 
-bool http_client_refresh(struct network_store *store, struct store_call *call) {
+bool http_client_refresh(struct network_store *store, struct backend_call *call) {
     struct http_client *client = store->client;
     struct tls_files files;
     char reason[HENGE_REASON_BYTES];
@@ -174,7 +174,7 @@ bool http_client_refresh(struct network_store *store, struct store_call *call) {
     }
     if (!is_read) { /* libcurl would read the files itself, and might skip a certificate */
         tls_files_release(&files);
-        store_call_fail(call, HENGE_INVALID, "%s", reason);
+        backend_call_fail(call, HENGE_INVALID, "%s", reason);
         return false;
     }
     tls_files_release(&client->tls);
@@ -184,7 +184,7 @@ bool http_client_refresh(struct network_store *store, struct store_call *call) {
     client->multi = client->curl->multi_init();
     client->keeps_tls = client->multi != NULL;
     if (client->multi == NULL) {
-        store_call_fail(call, HENGE_NO_MEMORY, "out of memory");
+        backend_call_fail(call, HENGE_NO_MEMORY, "out of memory");
     }
     return client->multi != NULL;
 }
@@ -214,14 +214,14 @@ static struct curl_slist *make_headers(const struct network_store *store, const 
     return headers;
 }
 
-static CURLcode transfer(struct http_client *client, const struct store_call *call) {
+static CURLcode transfer(struct http_client *client, const struct backend_call *call) {
     const struct libcurl *curl = client->curl;
     if (curl->multi_add_handle(client->multi, client->easy) != CURLM_OK) {
         return CURLE_OUT_OF_MEMORY;
     }
     int count = 0;
     while (curl->multi_perform(client->multi, &count) == CURLM_OK && count > 0 &&
-           store_call_remaining_ms(call) > 0) {
+           backend_call_remaining_ms(call) > 0) {
         (void)curl->multi_poll(client->multi, NULL, 0, POLL_MS, NULL);
     }
     const CURLMsg *done = curl->multi_info_read(client->multi, &count);
@@ -231,9 +231,9 @@ static CURLcode transfer(struct http_client *client, const struct store_call *ca
 }
 
 /* Returns how long to wait for the current endpoint. */
-static uint64_t timeout_of(const struct network_store *store, const struct store_call *call,
+static uint64_t timeout_of(const struct network_store *store, const struct backend_call *call,
                            bool is_write) {
-    const uint64_t remaining_ms = store_call_remaining_ms(call);
+    const uint64_t remaining_ms = backend_call_remaining_ms(call);
     /* A write also waits for the servers' disks, and giving up on it leaves it in doubt. */
     const uint64_t attempt_timeout_ms = store->attempt_timeout_ms + (is_write ? WRITE_EXTRA_MS : 0);
     const bool has_others = store->url.endpoints_count > 1;
@@ -241,7 +241,7 @@ static uint64_t timeout_of(const struct network_store *store, const struct store
 }
 
 /* Sets *entry_out to what CURLOPT_RESOLVE needs, which is nothing for a numeric address. */
-static CURLcode resolve(const struct network_store *store, const struct store_call *call,
+static CURLcode resolve(const struct network_store *store, const struct backend_call *call,
                         struct curl_slist **entry_out) {
     struct http_client *client = store->client;
     struct resolver *resolver = &client->resolvers[store->endpoint];
@@ -257,7 +257,7 @@ static CURLcode resolve(const struct network_store *store, const struct store_ca
     return *entry_out != NULL ? CURLE_OK : CURLE_OUT_OF_MEMORY;
 }
 
-static CURLcode send_request(const struct network_store *store, const struct store_call *call,
+static CURLcode send_request(const struct network_store *store, const struct backend_call *call,
                              const struct http_request *request) {
     struct http_client *client = store->client;
     char url[STORE_ENDPOINT_BYTES + STORE_PATH_BYTES + 64];
@@ -292,7 +292,7 @@ static CURLcode send_request(const struct network_store *store, const struct sto
     return code;
 }
 
-static void fail_transfer(struct network_store *store, struct store_call *call, CURLcode code,
+static void fail_transfer(struct network_store *store, struct backend_call *call, CURLcode code,
                           bool is_write) {
     const struct exchange *exchange = &store->client->exchange;
     const char *endpoint = store->url.endpoints[store->endpoint];
@@ -305,28 +305,29 @@ static void fail_transfer(struct network_store *store, struct store_call *call, 
                                                strstr(alert, "unknown ca") != NULL);
     if (is_rejected || code == CURLE_SSL_CERTPROBLEM) {
         store->writes_in_doubt -= is_rejected && is_write && exchange->sends > 0 ? 1 : 0;
-        store_call_fail(call, HENGE_REFUSED,
-                        "cannot authenticate to %s: %s; check cert_file and key_file", endpoint,
-                        error);
+        backend_call_fail(call, HENGE_REFUSED,
+                          "cannot authenticate to %s: %s; check cert_file and key_file", endpoint,
+                          error);
     } else if (code == CURLE_SEND_ERROR && exchange->sends == 0 && store->url.scheme->uses_tls) {
         /* If that rejection and the reset that follows it arrive first, the request cannot be sent,
          * and libcurl never reads the alert. A reused connection is replaced without an error. */
-        store_call_fail(call, HENGE_REFUSED,
-                        "%s closed the connection right after the TLS handshake: %s; check "
-                        "cert_file and key_file",
-                        endpoint, error);
+        backend_call_fail(call, HENGE_REFUSED,
+                          "%s closed the connection right after the TLS handshake: %s; check "
+                          "cert_file and key_file",
+                          endpoint, error);
     } else if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE) {
-        store_call_fail(call, HENGE_REFUSED,
-                        "cannot verify the certificate of %s: %s; check ca_file and the host name",
-                        endpoint, error);
+        backend_call_fail(
+            call, HENGE_REFUSED,
+            "cannot verify the certificate of %s: %s; check ca_file and the host name", endpoint,
+            error);
     } else if (exchange->resolver_error != NULL) {
-        store_call_fail(call, HENGE_TIMEOUT, "cannot resolve %s: %s; check the name and DNS",
-                        endpoint, exchange->resolver_error);
+        backend_call_fail(call, HENGE_TIMEOUT, "cannot resolve %s: %s; check the name and DNS",
+                          endpoint, exchange->resolver_error);
     } else if (exchange->is_oversized) {
-        store_call_fail_corrupt(call, store->place, "is too large to be a topology record");
+        backend_call_fail_corrupt(call, store->place, "is too large to be a topology record");
     } else {
-        store_call_fail(call, code == CURLE_OUT_OF_MEMORY ? HENGE_NO_MEMORY : HENGE_TIMEOUT,
-                        "no response from %s: %s", endpoint, error);
+        backend_call_fail(call, code == CURLE_OUT_OF_MEMORY ? HENGE_NO_MEMORY : HENGE_TIMEOUT,
+                          "no response from %s: %s", endpoint, error);
     }
 }
 
@@ -356,7 +357,7 @@ static void take_back_off(struct network_store *store, long status) {
     }
 }
 
-bool http_exchange(struct network_store *store, struct store_call *call,
+bool http_exchange(struct network_store *store, struct backend_call *call,
                    const struct http_request *request, struct http_response *response_out) {
     struct http_client *client = store->client;
     struct exchange *exchange = &client->exchange;
@@ -386,10 +387,10 @@ bool http_exchange(struct network_store *store, struct store_call *call,
     return code == CURLE_OK;
 }
 
-void http_fail(const struct network_store *store, struct store_call *call, enum henge_status status,
-               const struct http_response *response, const char *advice) {
-    store_call_fail(call, status, "%s responded with HTTP %ld%s%s%s%s",
-                    store->url.endpoints[store->endpoint], response->status,
-                    response->message[0] != '\0' ? ": " : "", response->message,
-                    advice[0] != '\0' ? "; " : "", advice);
+void http_fail(const struct network_store *store, struct backend_call *call,
+               enum henge_status status, const struct http_response *response, const char *advice) {
+    backend_call_fail(call, status, "%s responded with HTTP %ld%s%s%s%s",
+                      store->url.endpoints[store->endpoint], response->status,
+                      response->message[0] != '\0' ? ": " : "", response->message,
+                      advice[0] != '\0' ? "; " : "", advice);
 }

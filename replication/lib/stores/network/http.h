@@ -28,17 +28,17 @@ void http_client_destroy(struct http_client *client);
 /* Reads the TLS files, and closes all connections if they have changed, because a server
  * authenticates a connection by the certificate of its handshake. Unusable files, as found in the
  * middle of a rotation, do not replace those in use. Returns false after failing the call. */
-bool http_client_refresh(struct network_store *store, struct store_call *call);
+bool http_client_refresh(struct network_store *store, struct backend_call *call);
 /* Makes the next refresh adopt whatever the files contain. */
 void http_client_forget_tls_files(struct http_client *client);
 
 /* Sets the endpoint's retry_ms if it asks its clients to back off.
  * Returns false, after setting the call's result, if there is no response. */
-bool http_exchange(struct network_store *store, struct store_call *call,
+bool http_exchange(struct network_store *store, struct backend_call *call,
                    const struct http_request *request, struct http_response *response_out);
 
 /* Fails the call with the endpoint, the server's explanation and, unless it is empty, advice. */
-void http_fail(const struct network_store *store, struct store_call *call, enum henge_status status,
-               const struct http_response *response, const char *advice);
+void http_fail(const struct network_store *store, struct backend_call *call,
+               enum henge_status status, const struct http_response *response, const char *advice);
 
 #endif

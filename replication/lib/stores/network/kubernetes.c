@@ -31,7 +31,7 @@ static bool has_text(const json_t *object, const char *field, const char *expect
     return text != NULL && strcmp(text, expected) == 0;
 }
 
-static bool exchange(struct network_store *store, struct store_call *call,
+static bool exchange(struct network_store *store, struct backend_call *call,
                      struct http_request request, struct http_response *response_out) {
     const char *name = name_of(store);
     const bool is_create = strcmp(request.method, "POST") == 0;
@@ -63,7 +63,7 @@ static bool is_missing(const struct http_response *response) {
 }
 
 /* Fails the call. Returns ATTEMPT_DONE only if the server has rejected the request. */
-static enum attempt fail(const struct network_store *store, struct store_call *call,
+static enum attempt fail(const struct network_store *store, struct backend_call *call,
                          const struct http_response *response) {
     if (response->status == 401) {
         http_fail(store, call, HENGE_REFUSED, response, "check the token or client certificate");
@@ -95,7 +95,7 @@ static enum attempt fail(const struct network_store *store, struct store_call *c
 }
 
 /* Sets the result of a read. */
-static enum attempt take_record(const struct network_store *store, struct store_call *call,
+static enum attempt take_record(const struct network_store *store, struct backend_call *call,
                                 const struct http_response *response) {
     char revision[HENGE_REVISION_BYTES] = "";
     if (!is_missing(response) && !revision_of(response, revision)) {
@@ -103,11 +103,11 @@ static enum attempt take_record(const struct network_store *store, struct store_
     }
     const json_t *binary = json_object_get(response->body, "binaryData");
     if (is_missing(response)) {
-        store_call_fail(call, HENGE_NOT_FOUND, "%s does not exist", store->place);
+        backend_call_fail(call, HENGE_NOT_FOUND, "%s does not exist", store->place);
     } else if (json_object_size(binary) +
                    json_object_size(json_object_get(response->body, "data")) ==
                0) {
-        store_call_fail_not_found(call);
+        backend_call_fail_not_found(call);
     } else if (base64_json_unwrap(call, store->place, json_object_get(binary, ENTRY))) {
         memcpy(call->result.revision, revision, sizeof(revision));
     }
@@ -130,20 +130,20 @@ static bool cannot_create(const struct http_response *response) {
             has_text(json_object_get(response->body, "details"), "kind", "namespaces"));
 }
 
-static void fail_missing(const struct network_store *store, struct store_call *call,
+static void fail_missing(const struct network_store *store, struct backend_call *call,
                          const struct http_response *response) {
     const char *name = name_of(store);
-    store_call_fail(call, HENGE_NOT_FOUND,
-                    "%s does not exist, and %s; check the store URL, or run `kubectl create "
-                    "configmap %s --namespace %.*s`",
-                    store->place,
-                    response->status == 404 ? "neither does its namespace"
-                                            : "the Role does not allow creating it",
-                    name, (int)(name - 1 - store->url.path), store->url.path);
+    backend_call_fail(call, HENGE_NOT_FOUND,
+                      "%s does not exist, and %s; check the store URL, or run `kubectl create "
+                      "configmap %s --namespace %.*s`",
+                      store->place,
+                      response->status == 404 ? "neither does its namespace"
+                                              : "the Role does not allow creating it",
+                      name, (int)(name - 1 - store->url.path), store->url.path);
 }
 
 /* Updates the ConfigMap that was just read, keeping its labels and annotations, or creates it. */
-static enum attempt write_record(struct network_store *store, struct store_call *call,
+static enum attempt write_record(struct network_store *store, struct backend_call *call,
                                  const struct http_response *current) {
     json_t *map = is_missing(current) ? json_pack("{sssss{ss}}", "apiVersion", "v1", "kind",
                                                   "ConfigMap", "metadata", "name", name_of(store))
@@ -164,7 +164,7 @@ static enum attempt write_record(struct network_store *store, struct store_call 
     enum attempt outcome = ATTEMPT_DONE;
     call->result = (struct henge_store_result){.status = HENGE_OK};
     if (response.status == 409 || is_missing(&response)) {
-        store_call_fail_stale(call);
+        backend_call_fail_stale(call);
     } else if (cannot_create(&response)) {
         fail_missing(store, call, &response);
     } else if (!revision_of(&response, call->result.revision)) {
@@ -190,12 +190,12 @@ static bool read_token(const char *path, char token_out[STORE_SECRET_BYTES],
     return true;
 }
 
-static enum attempt attempt(struct network_store *store, struct store_call *call) {
+static enum attempt attempt(struct network_store *store, struct backend_call *call) {
     /* The kubelet replaces the token before it expires. */
     char reason[HENGE_REASON_BYTES];
     if (store->password_file[0] != '\0' &&
         !read_token(store->password_file, store->token, reason)) {
-        store_call_fail(call, HENGE_INVALID, "%s", reason);
+        backend_call_fail(call, HENGE_INVALID, "%s", reason);
         return ATTEMPT_DONE;
     }
     /* A GET without a resourceVersion is a linearizable read. */
@@ -225,7 +225,7 @@ static enum attempt attempt(struct network_store *store, struct store_call *call
         if (strcmp(call->result.revision, call->revision) == 0) {
             outcome = write_record(store, call, &response);
         } else {
-            store_call_fail_stale(call);
+            backend_call_fail_stale(call);
         }
     }
     json_decref(response.body);

@@ -60,7 +60,7 @@ struct store_protocol {
                         char reason_out[HENGE_REASON_BYTES]);
     const char *token_prefix; /* precedes `token` in the Authorization header */
     /* Runs the call against the current endpoint. */
-    enum attempt (*attempt)(struct network_store *store, struct store_call *call);
+    enum attempt (*attempt)(struct network_store *store, struct backend_call *call);
 };
 
 extern const struct store_protocol etcd_protocol, kubernetes_protocol;

@@ -91,7 +91,7 @@ static bool needs_lookup(const char *host) {
 }
 
 const char *resolver_run(struct resolver *resolver, const char *endpoint,
-                         const struct store_call *call, uint64_t limit_ms) {
+                         const struct backend_call *call, uint64_t limit_ms) {
     char host[NI_MAXHOST] = "";
     int error = 0;
     (void)snprintf(host, sizeof(host), "%.*s", (int)(strrchr(endpoint, ':') - endpoint), endpoint);
@@ -111,7 +111,7 @@ const char *resolver_run(struct resolver *resolver, const char *endpoint,
         return "cannot start a thread";
     }
     while (!take_answer(resolver, &error)) {
-        if (store_now_ms() >= limit_ms || store_call_remaining_ms(call) == 0) {
+        if (store_now_ms() >= limit_ms || backend_call_remaining_ms(call) == 0) {
             return "the name server has not answered";
         }
         (void)nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);

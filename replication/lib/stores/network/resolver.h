@@ -23,7 +23,7 @@ struct resolver {
  * It waits, until limit_ms at most, only if no addresses are known yet. They stay empty for a host
  * that needs no lookup. */
 const char *resolver_run(struct resolver *resolver, const char *endpoint,
-                         const struct store_call *call, uint64_t limit_ms);
+                         const struct backend_call *call, uint64_t limit_ms);
 
 /* Does not wait for a lookup in flight. */
 void resolver_close(struct resolver *resolver);

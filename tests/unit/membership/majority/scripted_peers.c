@@ -15,7 +15,7 @@ struct sent_messages sent[MESSAGE_OWNERS + 1];
 struct environment environment;
 
 static struct memory memory;
-static struct record_store *store;
+static struct record_pool *pool;
 static uint8_t outgoing[MESSAGE_BYTES_MAX];
 static struct wire_identity_query unanswered[2 * QUORUM_CHECK_SAMPLE];
 static uint32_t unanswered_count;
@@ -148,8 +148,8 @@ void start(uint32_t members) {
     const struct membership_observer observer = {.is_placed_owner = is_placed_owner,
                                                  .on_suspected = on_suspected};
     memory_init(&memory, NULL);
-    store = record_store_create(&memory);
-    node = membership_create(&settings, &observer, store, &memory, 1000 * NS_PER_S);
+    pool = record_pool_create(&memory);
+    node = membership_create(&settings, &observer, pool, &memory, 1000 * NS_PER_S);
     ASSERT(node != NULL);
     self = &node->state;
     self->outbox = &outbox;
@@ -166,7 +166,7 @@ void form(uint32_t members) {
 void stop(void) {
     if (node != NULL) {
         membership_destroy(node);
-        record_store_destroy(store);
+        record_pool_destroy(pool);
         node = NULL;
         ASSERT(atomic_load(&memory.held_bytes[HENGE_MEMORY_MEMBER]) == 0);
     }
@@ -261,9 +261,9 @@ void discover_dead(uint32_t number) {
         .liveness = {fields.generation, peers[number].version, .status = HENGE_DEAD},
         .has_age = true,
         .age_ms = 9 * SECOND,
-        .known = record_store_get(store, &fields)};
+        .known = record_pool_get(pool, &fields)};
     (void)merge_update(self, &death, &fields, MERGE_SYNC, hash_of(1));
-    record_release(store, death.known);
+    record_release(pool, death.known);
 }
 
 void leave(uint32_t number) {

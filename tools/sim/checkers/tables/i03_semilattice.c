@@ -112,7 +112,7 @@ static bool no_answer(void *context, uint32_t stream, const uint8_t *stream_payl
 }
 
 static struct membership *listener(const struct watch *watch, uint32_t host,
-                                   struct record_store *store, struct memory *memory) {
+                                   struct record_pool *store, struct memory *memory) {
     struct membership_settings settings = sim_gossip(watch->sim, host)->settings.membership;
     static const char name[] = "listener";
     struct record_fields self = {.name = name,
@@ -274,11 +274,11 @@ static void on_finish(struct watch *watch, void *state) {
         return;
     }
     uint32_t count = add_table(watch, own, host);
-    struct record_store *stores[ORDERS];
+    struct record_pool *stores[ORDERS];
     struct membership *listeners[ORDERS];
     bool has_memory = true;
     for (uint32_t i = 0; i < ORDERS; i++) {
-        stores[i] = record_store_create(&memory);
+        stores[i] = record_pool_create(&memory);
         listeners[i] = stores[i] == NULL ? NULL : listener(watch, host, stores[i], &memory);
         has_memory &= listeners[i] != NULL;
         if (has_memory) {
@@ -291,7 +291,7 @@ static void on_finish(struct watch *watch, void *state) {
     for (uint32_t i = 0; i < ORDERS; i++) {
         membership_destroy(listeners[i]);
         if (stores[i] != NULL) {
-            record_store_destroy(stores[i]);
+            record_pool_destroy(stores[i]);
         }
     }
 }
