@@ -130,6 +130,6 @@ uint64_t henge_memory_bound(const struct henge_config *config) {
     }
     config_copy(&own, config);
     explicit_bzero(own.key, sizeof(own.key));
-    return runtime_bytes(&own) + members_bytes(&own) + admission_bytes_max(own.members_max) +
+    return runtime_bytes(&own) + members_bytes(&own) + replay_guard_bytes_max(own.members_max) +
            payloads_bytes(&own) + rings_bytes(&own) + topologies_bytes(&own);
 }

@@ -60,7 +60,7 @@ void node_free(struct henge_node *node) {
     inboxes_destroy(inboxes, node->runtime->transport, memory);
     memory_release(memory, node->subscriptions, sizeof(*node->subscriptions), HENGE_MEMORY_EVENT);
     live_status_deinit(&node->live_status, memory);
-    admission_deinit(&node->admission);
+    replay_guard_deinit(&node->replay_guard);
     memory_release(memory, node, sizeof(*node), HENGE_MEMORY_CORE);
 }
 

@@ -14,71 +14,73 @@ static uint32_t senders_max(uint32_t members_max) {
     return SENDERS_MIN + SENDERS_PER_MEMBER * members_max;
 }
 
-void admission_init(struct admission *admission, const struct henge_config *config,
-                    const struct henge_address *address, struct memory *memory) {
-    admission->run = seal_run_draw(config->verify_members != 0);
-    admission->address_tag = seal_address_tag(address);
+void replay_guard_init(struct replay_guard *guard, const struct henge_config *config,
+                       const struct henge_address *address, struct memory *memory) {
+    guard->run = seal_run_draw(config->verify_members != 0);
+    guard->address_tag = seal_address_tag(address);
     const struct seal_run other = seal_run_draw(false);
-    replay_window_init(&admission->window, memory, senders_max(config->members_max),
+    replay_window_init(&guard->window, memory, senders_max(config->members_max),
                        seal_run_towards(&other, address));
 }
 
-void admission_deinit(struct admission *admission) {
-    replay_window_deinit(&admission->window);
+void replay_guard_deinit(struct replay_guard *guard) {
+    replay_window_deinit(&guard->window);
 }
 
-uint64_t admission_bytes_max(uint32_t members_max) {
+uint64_t replay_guard_bytes_max(uint32_t members_max) {
     return replay_window_bytes_max(senders_max(members_max));
 }
 
 /* Receiving. */
 
 /* An address needs a generation, which the role that receives the packet checks. */
-static bool is_named(const struct admission *admission, const struct seal_envelope *envelope) {
-    return envelope->receiver == admission->run.tag ||
-           (envelope->receiver == admission->address_tag && envelope->generation != 0);
+static bool is_named(const struct replay_guard *guard, const struct seal_envelope *envelope) {
+    return envelope->receiver == guard->run.tag ||
+           (envelope->receiver == guard->address_tag && envelope->generation != 0);
 }
 
-enum admission_result admission_check(struct admission *admission, const struct seal_opened *opened,
-                                      bool is_frame, uint64_t own_counter) {
+enum replay_guard_result replay_guard_check(struct replay_guard *guard,
+                                            const struct seal_opened *opened, bool is_frame,
+                                            uint64_t own_counter) {
     const struct seal_envelope *envelope = &opened->envelope;
     /* Without encryption, anyone can forge new packets, so there is nothing to protect. */
     if (envelope->key_id == 0) {
-        return ADMISSION_ACCEPTED;
+        return REPLAY_GUARD_ACCEPTED;
     }
     if (envelope->run == 0) {
-        return ADMISSION_OLD_VERSION;
+        return REPLAY_GUARD_OLD_VERSION;
     }
     const bool is_unaddressed =
         envelope->receiver == 0 && envelope->channel == CHANNEL_GOSSIP && !is_frame;
-    if (!is_unaddressed && !is_named(admission, envelope)) {
-        return ADMISSION_MISDIRECTED;
+    if (!is_unaddressed && !is_named(guard, envelope)) {
+        return REPLAY_GUARD_MISDIRECTED;
     }
     /* A node receives its own packets only if it is among its seeds, and then without delay. */
-    if (seal_run_tag(envelope->run) == admission->run.tag &&
+    if (seal_run_tag(envelope->run) == guard->run.tag &&
         opened->counter + CHALLENGE_NS < own_counter) {
-        return ADMISSION_REPLAYED;
+        return REPLAY_GUARD_REPLAYED;
     }
     /* This includes unaddressed packets, so that each gets only one challenge. */
     const enum replay_result replay = replay_window_take(
-        &admission->window, envelope->run | (is_frame ? SENDER_OF_STREAMS : 0), opened->counter);
+        &guard->window, envelope->run | (is_frame ? SENDER_OF_STREAMS : 0), opened->counter);
     if (replay != REPLAY_NEW) {
-        return replay == REPLAY_SEEN ? ADMISSION_REPLAYED : ADMISSION_NO_MEMORY;
+        return replay == REPLAY_SEEN ? REPLAY_GUARD_REPLAYED : REPLAY_GUARD_NO_MEMORY;
     }
     if (envelope->channel != CHANNEL_CHALLENGE || is_frame) {
-        return is_unaddressed ? ADMISSION_CHALLENGE : ADMISSION_ACCEPTED;
+        return is_unaddressed ? REPLAY_GUARD_CHALLENGE : REPLAY_GUARD_ACCEPTED;
     }
     /* An old packet may have been replayed to the challenger. */
-    return envelope->generation + CHALLENGE_NS >= own_counter ? ADMISSION_REPEAT : ADMISSION_LATE;
+    return envelope->generation + CHALLENGE_NS >= own_counter ? REPLAY_GUARD_REPEAT
+                                                              : REPLAY_GUARD_LATE;
 }
 
-struct seal_opened admission_readdress(const struct admission *admission,
-                                       const struct buffer *buffer,
-                                       const struct seal_opened *opened) {
+struct seal_opened replay_guard_readdress(const struct replay_guard *guard,
+                                          const struct buffer *buffer,
+                                          const struct seal_opened *opened) {
     struct seal_opened result = *opened;
     if (buffer->channel == CHANNEL_GOSSIP && buffer->payload_bytes > 0 &&
         buffer->packet[SEAL_HEADER_BYTES] == MESSAGE_LOCATE) {
-        result.envelope.receiver = admission->run.tag;
+        result.envelope.receiver = guard->run.tag;
     }
     return result;
 }
@@ -103,8 +105,8 @@ void heard_runs_note(struct heard_runs *heard, const struct buffer *buffer, uint
 
 /* Prefer the run ID, because a node does not recognize an address tag that it does not
  * advertise. */
-uint32_t admission_receiver(const struct heard_runs *heard, const struct henge_address *address,
-                            uint64_t generation, uint64_t now_ns) {
+uint32_t replay_guard_receiver(const struct heard_runs *heard, const struct henge_address *address,
+                               uint64_t generation, uint64_t now_ns) {
     const uint32_t address_tag = seal_address_tag(address);
     const struct heard_run *run = &heard->cells[address_tag % HEARD_RUNS];
     const bool is_known =
@@ -116,8 +118,8 @@ uint32_t admission_receiver(const struct heard_runs *heard, const struct henge_a
     return generation != 0 ? address_tag : 0;
 }
 
-uint32_t admission_receiver_of(const struct admission *admission, const struct heard_runs *heard,
-                               const struct buffer *buffer, uint64_t now_ns) {
+uint32_t replay_guard_receiver_of(const struct replay_guard *guard, const struct heard_runs *heard,
+                                  const struct buffer *buffer, uint64_t now_ns) {
     /* A NOT_ME reply gets a member declared dead immediately, so only the process that really has
      * the address must be able to answer a PING. The run last heard from there is no guide, since
      * source addresses can be forged. */
@@ -129,9 +131,9 @@ uint32_t admission_receiver_of(const struct admission *admission, const struct h
     }
     /* With verify_members, a silent member is declared dead. The challenge reveals which process is
      * at the address now. */
-    if (admission->run.is_private && buffer->channel == CHANNEL_GOSSIP &&
+    if (guard->run.is_private && buffer->channel == CHANNEL_GOSSIP &&
         buffer->packet[SEAL_HEADER_BYTES] == MESSAGE_IDENTITY_QUERY) {
         return 0;
     }
-    return admission_receiver(heard, &buffer->peer, buffer->destination_generation, now_ns);
+    return replay_guard_receiver(heard, &buffer->peer, buffer->destination_generation, now_ns);
 }

@@ -21,7 +21,7 @@
 #include "io/crypto/seal.h"
 
 /* Per-node state. */
-struct admission {
+struct replay_guard {
     struct seal_run run;
     uint32_t address_tag; /* of the advertised address */
     struct replay_window window;
@@ -41,47 +41,48 @@ struct heard_runs {
 };
 
 /* `address` is the advertised one. Allocates nothing. */
-void admission_init(struct admission *admission, const struct henge_config *config,
-                    const struct henge_address *address, struct memory *memory);
+void replay_guard_init(struct replay_guard *guard, const struct henge_config *config,
+                       const struct henge_address *address, struct memory *memory);
 /* Any thread, once the I/O thread is done with the node. It also accepts a zeroed struct. */
-void admission_deinit(struct admission *admission);
-uint64_t admission_bytes_max(uint32_t members_max);
+void replay_guard_deinit(struct replay_guard *guard);
+uint64_t replay_guard_bytes_max(uint32_t members_max);
 
-enum admission_result {
-    ADMISSION_ACCEPTED = 0,
-    ADMISSION_CHALLENGE, /* to be returned to its sender as a challenge */
-    ADMISSION_REPEAT,    /* a challenge: resend its message */
-    ADMISSION_LATE,      /* a challenge of an old packet, which only reveals the challenger's run */
-    ADMISSION_REPLAYED,  /* this and the following results reject the packet */
-    ADMISSION_MISDIRECTED,
-    ADMISSION_OLD_VERSION,
-    ADMISSION_NO_MEMORY
+enum replay_guard_result {
+    REPLAY_GUARD_ACCEPTED = 0,
+    REPLAY_GUARD_CHALLENGE, /* to be returned to its sender as a challenge */
+    REPLAY_GUARD_REPEAT,    /* a challenge: resend its message */
+    REPLAY_GUARD_LATE, /* a challenge of an old packet, which only reveals the challenger's run */
+    REPLAY_GUARD_REPLAYED, /* this and the following results reject the packet */
+    REPLAY_GUARD_MISDIRECTED,
+    REPLAY_GUARD_OLD_VERSION,
+    REPLAY_GUARD_NO_MEMORY
 };
 
-static inline bool admission_is_new(enum admission_result result) {
-    return result < ADMISSION_REPLAYED;
+static inline bool replay_guard_is_new(enum replay_guard_result result) {
+    return result < REPLAY_GUARD_REPLAYED;
 }
 
 /* Checks an authentic datagram, or a frame of a request. `own_counter` is the counter that this
  * runtime would put in a packet now. */
-enum admission_result admission_check(struct admission *admission, const struct seal_opened *opened,
-                                      bool is_frame, uint64_t own_counter);
+enum replay_guard_result replay_guard_check(struct replay_guard *guard,
+                                            const struct seal_opened *opened, bool is_frame,
+                                            uint64_t own_counter);
 
 /* A LOCATE on a stream is accepted whichever receiver it names, since its sender cannot know who is
  * behind a load balancer, and it changes nothing. Returns what to check in place of `opened`. */
-struct seal_opened admission_readdress(const struct admission *admission,
-                                       const struct buffer *buffer,
-                                       const struct seal_opened *opened);
+struct seal_opened replay_guard_readdress(const struct replay_guard *guard,
+                                          const struct buffer *buffer,
+                                          const struct seal_opened *opened);
 
 /* Call it for each datagram that is not a replay. */
 void heard_runs_note(struct heard_runs *heard, const struct buffer *buffer, uint64_t now_ns);
 
 /* Returns the receiver tag for a packet to this generation at this address, or 0 if there is
  * none. */
-uint32_t admission_receiver(const struct heard_runs *heard, const struct henge_address *address,
-                            uint64_t generation, uint64_t now_ns);
+uint32_t replay_guard_receiver(const struct heard_runs *heard, const struct henge_address *address,
+                               uint64_t generation, uint64_t now_ns);
 /* The same for a datagram that is about to be sealed. */
-uint32_t admission_receiver_of(const struct admission *admission, const struct heard_runs *heard,
-                               const struct buffer *buffer, uint64_t now_ns);
+uint32_t replay_guard_receiver_of(const struct replay_guard *guard, const struct heard_runs *heard,
+                                  const struct buffer *buffer, uint64_t now_ns);
 
 #endif

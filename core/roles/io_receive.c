@@ -43,28 +43,28 @@ static void refuse(struct io_role *role, struct henge_node *node, struct henge_a
     log_refused(role, node, sender, is_stream, seal_refusal_text(refusal));
 }
 
-/* Runs the admission check and counts its result. A packet for another node is not logged, because
+/* Runs the replay check and counts its result. A packet for another node is not logged, because
  * every restart causes some. */
-static enum admission_result check_admission(struct io_role *role, struct henge_node *node,
+static enum replay_guard_result check_replay(struct io_role *role, struct henge_node *node,
                                              const struct buffer *buffer,
                                              const struct seal_opened *opened) {
     const bool is_frame = buffer->stream != 0;
-    const enum admission_result result =
-        admission_check(&node->admission, opened, is_frame, role->now_ns + role->sender.ahead_ns);
+    const enum replay_guard_result result = replay_guard_check(
+        &node->replay_guard, opened, is_frame, role->now_ns + role->sender.ahead_ns);
     switch (result) {
-    case ADMISSION_CHALLENGE:
+    case REPLAY_GUARD_CHALLENGE:
         counter_add(&node->io.challenges, 1);
         break;
-    case ADMISSION_REPLAYED:
+    case REPLAY_GUARD_REPLAYED:
         refuse(role, node, buffer->peer, is_frame, SEAL_REFUSED_REPLAY);
         break;
-    case ADMISSION_OLD_VERSION:
+    case REPLAY_GUARD_OLD_VERSION:
         refuse(role, node, buffer->peer, is_frame, SEAL_REFUSED_OLD_VERSION);
         break;
-    case ADMISSION_MISDIRECTED:
+    case REPLAY_GUARD_MISDIRECTED:
         counter_add(&node->io.misdirected, 1);
         break;
-    case ADMISSION_NO_MEMORY:
+    case REPLAY_GUARD_NO_MEMORY:
         counter_add(&node->io.dropped_quota, 1);
         break;
     default:
@@ -78,7 +78,7 @@ static bool datagram_open(struct io_role *role, struct henge_node *node, struct 
     /* These loads overlap with decrypting the packet. */
     PREFETCH_FIELDS(node, id, id);
     PREFETCH_FIELDS(node, networks.count, networks.count);
-    replay_window_prefetch(&node->admission.window,
+    replay_window_prefetch(&node->replay_guard.window,
                            seal_claimed_run(buffer->packet, buffer->packet_bytes));
     role->endpoints[buffer->endpoint].unchecked++;
     counter_add(&node->io.packets_received, 1);
@@ -94,20 +94,20 @@ static bool datagram_open(struct io_role *role, struct henge_node *node, struct 
     }
     buffer_opened(buffer, &opened);
     buffer->stream = 0;
-    const enum admission_result result = check_admission(role, node, buffer, &opened);
-    if (!admission_is_new(result)) {
+    const enum replay_guard_result result = check_replay(role, node, buffer, &opened);
+    if (!replay_guard_is_new(result)) {
         return false;
     }
     transport_trust(role->runtime->transport, buffer);
     heard_runs_note(&role->heard, buffer, role->now_ns);
     /* The gossip role sends these back, since it has the buffers for that. */
-    if (result == ADMISSION_CHALLENGE || result == ADMISSION_REPEAT) {
-        const bool is_challenge = result == ADMISSION_CHALLENGE;
+    if (result == REPLAY_GUARD_CHALLENGE || result == REPLAY_GUARD_REPEAT) {
+        const bool is_challenge = result == REPLAY_GUARD_CHALLENGE;
         buffer->is_returned = true;
         buffer->channel = is_challenge ? CHANNEL_CHALLENGE : CHANNEL_GOSSIP;
         buffer->destination_generation = is_challenge ? opened.counter : 0;
     }
-    return result != ADMISSION_LATE;
+    return result != REPLAY_GUARD_LATE;
 }
 
 static void on_datagram(void *context, struct buffer *buffer) {
@@ -174,8 +174,8 @@ static bool admits(void *context, const struct buffer *buffer, const struct seal
     if (node == NULL) {
         return false;
     }
-    const struct seal_opened frame = admission_readdress(&node->admission, buffer, opened);
-    return admission_is_new(check_admission(role, node, buffer, &frame));
+    const struct seal_opened frame = replay_guard_readdress(&node->replay_guard, buffer, opened);
+    return replay_guard_is_new(check_replay(role, node, buffer, &frame));
 }
 
 static bool on_frame(void *context, struct buffer *buffer) {

@@ -57,9 +57,10 @@ static void send_datagram(struct io_role *role, const struct role_message *messa
     const struct seal_envelope envelope = {
         .key_id = buffer->key_id,
         .channel = buffer->channel,
-        .receiver = admission_receiver_of(&node->admission, &role->heard, buffer, role->now_ns),
+        .receiver =
+            replay_guard_receiver_of(&node->replay_guard, &role->heard, buffer, role->now_ns),
         .generation = buffer->destination_generation,
-        .run = seal_run_towards(&node->admission.run, &buffer->peer)};
+        .run = seal_run_towards(&node->replay_guard.run, &buffer->peer)};
     buffer->packet_bytes = (uint32_t)seal_close(
         io_keyring(role), runtime_sender(role->runtime, &role->sender, role->now_ns), &envelope,
         buffer->packet, buffer->payload_bytes);
@@ -85,11 +86,11 @@ static void request_stream(struct io_role *role, enum buffer_holder from,
     ASSERT(node); /* only an attached node makes requests */
     const struct seal_envelope envelope = {
         .channel = channel_of(from),
-        .receiver = from == BUFFER_HOLDER_DETECTOR /* a PING: see admission_receiver_of */
+        .receiver = from == BUFFER_HOLDER_DETECTOR /* a PING: see replay_guard_receiver_of */
                         ? seal_address_tag(address)
-                        : admission_receiver(&role->heard, address, generation, role->now_ns),
+                        : replay_guard_receiver(&role->heard, address, generation, role->now_ns),
         .generation = generation,
-        .run = seal_run_towards(&node->admission.run, address)};
+        .run = seal_run_towards(&node->replay_guard.run, address)};
     if (may_send_to(role, node, address) &&
         stream_request(role->hub, node->endpoint, address, &envelope,
                        message->as.request.stream_payload, message->as.request.stream_payload_bytes,
@@ -118,7 +119,7 @@ static void attach(struct io_role *role, uint32_t id) {
     struct henge_runtime *runtime = role->runtime;
     struct henge_node *node = runtime_node(runtime, id);
     role->nodes[id] = node;
-    admission_init(&node->admission, &node->config, &node->address, &runtime->memory);
+    replay_guard_init(&node->replay_guard, &node->config, &node->address, &runtime->memory);
     role->endpoints[node->endpoint] = (struct io_endpoint){.node = node};
     endpoint_attach(runtime->transport, node->endpoint);
     struct role_message message = {.kind = ROLE_ATTACHED, .node = id};

@@ -25,7 +25,7 @@ static void detector_stage(const struct node_work *work, uint32_t stage) {
         PREFETCH_FIELDS(node, id, endpoint);
         PREFETCH_FIELDS(node, networks.count, networks.count);
         PREFETCH_FIELDS(node, live_status, live_status);
-        PREFETCH_FIELDS(node, detector, admission.run);
+        PREFETCH_FIELDS(node, detector, replay_guard.run);
     } else if (stage == 1) {
         prefetch_bytes(node->detector, sizeof(*node->detector));
     } else {

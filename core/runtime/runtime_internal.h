@@ -220,7 +220,7 @@ struct henge_node {
 
     /* I/O thread. */
     struct io_node_counters io;
-    struct admission admission;
+    struct replay_guard replay_guard;
 
     /* Created by the first messenger, and freed with the node. */
     _Atomic(struct inboxes *) inboxes;

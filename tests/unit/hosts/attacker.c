@@ -76,7 +76,7 @@ struct bytes_writer lie_begin(enum message_type type) {
 void lie_send(const struct bytes_writer *writer, int to) {
     const bool is_probe = writer->start[0] >= MESSAGE_PING;
     const struct seal_envelope envelope = {.channel = is_probe ? CHANNEL_DETECTOR : CHANNEL_GOSSIP,
-                                           .receiver = hosts[to].node->admission.run.tag,
+                                           .receiver = hosts[to].node->replay_guard.run.tag,
                                            .run = attacker.as.run};
     struct host_datagram sealed = lie;
     cr_assert_not(writer->failed);

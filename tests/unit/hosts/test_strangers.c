@@ -46,7 +46,7 @@ Test(strangers, every_flipped_bit_in_every_type_of_message_is_refused) {
          type = type == MESSAGE_KEYS ? MESSAGE_PING : type + 1) {
         const struct seal_envelope envelope = {.channel = type >= MESSAGE_PING ? CHANNEL_DETECTOR
                                                                                : CHANNEL_GOSSIP,
-                                               .receiver = hosts[0].node->admission.run.tag,
+                                               .receiver = hosts[0].node->replay_guard.run.tag,
                                                .run = 1};
         struct host_datagram datagram = {.data = {[SEAL_HEADER_BYTES] = type}};
         datagram.bytes = seal_close(&keyring, &sender, &envelope, datagram.data, 64);
