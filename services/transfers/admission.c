@@ -95,7 +95,7 @@ void admission_testimony(struct henge_transfers *transfers, struct store_peer *p
     struct store_entry covered;
     if (!disk_is_being_checked(&transfers->disk) || admission->round == 0 ||
         header->testimony.round != admission->round ||
-        header->testimony.finding > FINDING_RETIRED || !ballot_awaits(transfers, peer) ||
+        header->testimony.finding > FINDING_RETIRED || !vote_tally_awaits(transfers, peer) ||
         header->count == 0 || !store_entry_get(reader, header->kind, &covered) ||
         covered.range.first != peer->testimony.heard_from) {
         return;
@@ -112,7 +112,7 @@ void admission_testimony(struct henge_transfers *transfers, struct store_peer *p
         return;
     }
     peer->testimony.finding = finding;
-    if (ballot_is_voter(transfers, peer)) {
+    if (vote_tally_is_voter(transfers, peer)) {
         admission->ruling = max_of(admission->ruling, finding);
     }
 }
@@ -155,19 +155,19 @@ static bool is_disowned(const struct henge_transfers *transfers) {
 static bool may_have_been_unknown(const struct henge_transfers *transfers) {
     const struct own_disk *disk = &transfers->disk;
     return disk->standing == STANDING_CHECKING && (disk->is_new || transfers->admission.was_away) &&
-           !ballot_is_voter(transfers, transfers->self) && !disk->is_restored;
+           !vote_tally_is_voter(transfers, transfers->self) && !disk->is_restored;
 }
 
-static void decide_admission(struct henge_transfers *transfers, const struct ballot *ballot) {
+static void decide_admission(struct henge_transfers *transfers, const struct vote_tally *tally) {
     struct own_disk *disk = &transfers->disk;
     const enum finding ruling = transfers->admission.ruling;
     /* Too few owners cannot delete keys, but the disk's own store may have had more of them. */
     const bool may_have_deleted = transfers->roster.foreign_origin == ORIGIN_NONE ||
-                                  can_write(transfers, ballot->possible.voters);
+                                  can_write(transfers, tally->possible.voters);
     /* A member that has kept its place cannot have been retired. */
     const bool is_forgotten = ruling == FINDING_UNKNOWN && !disk->is_new &&
-                              !ballot_is_voter(transfers, transfers->self) &&
-                              !ballot->has_uncovered && may_have_deleted;
+                              !vote_tally_is_voter(transfers, transfers->self) &&
+                              !tally->has_uncovered && may_have_deleted;
     /* A disk that has never been an owner has only copies, so no operator has to decide, unless
      * they are another store's. */
     if ((ruling == FINDING_RETIRED && !MUTANT(RETIRED_DISK_READMITTED)) ||
@@ -189,11 +189,11 @@ static void decide_admission(struct henge_transfers *transfers, const struct bal
 
 /* Adds the piece to the complete ranges, if enough witnesses vouch for it. */
 static bool confirm(struct henge_transfers *transfers, const void *context, struct range *piece) {
-    const struct ballot *ballot = context;
-    const struct votes votes = ballot_votes_for(transfers, ballot, piece);
+    const struct vote_tally *tally = context;
+    const struct votes votes = vote_tally_votes_for(transfers, tally, piece);
     const bool is_owned = ranges_cut(&transfers->holdings.owns[HENGE_RING_CURRENT], piece);
     if (ranges_cut(&transfers->holdings.complete, piece) || !is_owned ||
-        !ballot_is_carried(transfers, ballot, votes)) {
+        !vote_tally_is_carried(transfers, tally, votes)) {
         return true;
     }
     fetches_cancel_fills(transfers, &(const struct ranges){.all = piece, .count = 1});
@@ -201,18 +201,18 @@ static bool confirm(struct henge_transfers *transfers, const void *context, stru
 }
 
 /* Without enough witnesses, the claim stands until more return or the ranges have been refilled. */
-static void decide_claim(struct henge_transfers *transfers, const struct ballot *ballot) {
+static void decide_claim(struct henge_transfers *transfers, const struct vote_tally *tally) {
     struct own_disk *disk = &transfers->disk;
     const struct holdings *holdings = &transfers->holdings;
     const bool has_place = transfers->self->is_in_ring[HENGE_RING_CURRENT];
-    if (transfers->admission.ruling == FINDING_ROLLED_BACK || ballot->has_uncovered ||
+    if (transfers->admission.ruling == FINDING_ROLLED_BACK || tally->has_uncovered ||
         !disk->is_covered) {
         disk_drop_claim(disk);
-    } else if (ballot_is_carried(transfers, ballot, ballot->vouched)) {
+    } else if (vote_tally_is_carried(transfers, tally, tally->vouched)) {
         holdings_trust_content(&transfers->holdings);
     }
-    if (has_place && ballot_is_carried(transfers, ballot, ballot->vouched)) {
-        (void)for_each_piece(transfers, &disk->claim, confirm, ballot); /* or at the next poll */
+    if (has_place && vote_tally_is_carried(transfers, tally, tally->vouched)) {
+        (void)for_each_piece(transfers, &disk->claim, confirm, tally); /* or at the next poll */
     }
     if (ranges_include(&holdings->complete, &disk->claim) ||
         (has_place && ranges_include(&holdings->complete, &holdings->owned))) {
@@ -240,7 +240,7 @@ static void ask_witnesses(struct henge_transfers *transfers, bool is_late) {
     const uint64_t start = hash64_pair(transfers->disk.id, transfers->now_ns) % peers->count;
     for (uint32_t i = 0; i < peers->count && transfers->outgoing.count < OUTGOING_MAX; i++) {
         const struct store_peer *peer = peers->all[(start + i) % peers->count];
-        if (ballot_awaits(transfers, peer)) {
+        if (vote_tally_awaits(transfers, peer)) {
             ask(transfers, peer);
         }
     }
@@ -254,17 +254,16 @@ static uint64_t check(struct henge_transfers *transfers) {
         begin_round(transfers);
     }
     admission->majority_ns = sees_majority(transfers) ? admission->majority_ns : transfers->now_ns;
-    const struct ballot ballot = ballot_count(transfers);
+    const struct vote_tally tally = vote_tally_count(transfers);
     const bool is_late = transfers->now_ns - admission->round_ns >= STRAGGLERS_NS;
     /* Outdated members can give each other a place, until the majority's notice takes it away. */
-    const bool is_suspicious = !disk->is_new &&
-                               is_majority(ballot.unaware, ballot.possible.voters) &&
+    const bool is_suspicious = !disk->is_new && is_majority(tally.unaware, tally.possible.voters) &&
                                transfers->now_ns - admission->round_ns < NOTICE_NS;
-    if (!transfers->roster.is_pending && !is_suspicious && ballot_has_quorum(transfers, &ballot) &&
-        (ballot.awaited == 0 || is_late)) {
-        decide_admission(transfers, &ballot);
+    if (!transfers->roster.is_pending && !is_suspicious &&
+        vote_tally_has_quorum(transfers, &tally) && (tally.awaited == 0 || is_late)) {
+        decide_admission(transfers, &tally);
         if (disk->standing == STANDING_CLAIMING) {
-            decide_claim(transfers, &ballot);
+            decide_claim(transfers, &tally);
         }
     }
     if (!disk_is_admitted(disk) && !disk_is_being_checked(disk)) {

@@ -4,12 +4,12 @@
 #define STEADY_NS (1 * NS_PER_S)
 
 /* While the whole cluster is joining, there is only a next ring. */
-bool ballot_is_voter(const struct henge_transfers *transfers, const struct store_peer *peer) {
+bool vote_tally_is_voter(const struct henge_transfers *transfers, const struct store_peer *peer) {
     const bool has_owners = henge_ring_members_count(transfers->rings.of[HENGE_RING_CURRENT]) > 0;
     return peer->is_in_ring[has_owners ? HENGE_RING_CURRENT : HENGE_RING_NEXT];
 }
 
-bool ballot_awaits(const struct henge_transfers *transfers, const struct store_peer *peer) {
+bool vote_tally_awaits(const struct henge_transfers *transfers, const struct store_peer *peer) {
     return peer != transfers->self && peer_is_in_a_ring(peer) && peer_is_paired(peer) &&
            peer->marker.disk != 0 && peer->testimony.finding == FINDING_NONE;
 }
@@ -18,65 +18,66 @@ static bool vouches(const struct store_peer *peer) {
     return peer->is_up && peer->testimony.finding == FINDING_OWNER && peer_is_in_a_ring(peer);
 }
 
-struct ballot ballot_count(const struct henge_transfers *transfers) {
-    struct ballot ballot = {.is_founding = true};
+struct vote_tally vote_tally_count(const struct henge_transfers *transfers) {
+    struct vote_tally tally = {.is_founding = true};
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
         const bool is_self = peer == transfers->self;
         const bool has_answered = is_self || peer_lacks_option(peer) ||
                                   (peer->is_up && peer->testimony.finding != FINDING_NONE);
         if (peer->is_up && peer_is_in_a_ring(peer)) {
-            ballot.possible.live++;
-            ballot.answered.live += has_answered;
-            ballot.vouched.live += is_self || vouches(peer);
+            tally.possible.live++;
+            tally.answered.live += has_answered;
+            tally.vouched.live += is_self || vouches(peer);
         }
-        if (!ballot_is_voter(transfers, peer)) {
-            ballot.missing += !is_self && peer_is_missing(peer) && peer->holds.count > 0 &&
-                              !peer->disk.is_removed;
+        if (!vote_tally_is_voter(transfers, peer)) {
+            tally.missing += !is_self && peer_is_missing(peer) && peer->holds.count > 0 &&
+                             !peer->disk.is_removed;
             continue;
         }
-        ballot.possible.voters++;
-        ballot.answered.voters += has_answered;
-        ballot.vouched.voters += is_self || vouches(peer);
-        ballot.awaited += ballot_awaits(transfers, peer) && !peer->is_suspect;
-        ballot.unaware += peer->testimony.finding == FINDING_UNKNOWN;
-        ballot.is_founding &= peer->is_up && peer->state == HENGE_RING_JOINING;
-        ballot.has_uncovered |= peer->disk.is_uncovered;
+        tally.possible.voters++;
+        tally.answered.voters += has_answered;
+        tally.vouched.voters += is_self || vouches(peer);
+        tally.awaited += vote_tally_awaits(transfers, peer) && !peer->is_suspect;
+        tally.unaware += peer->testimony.finding == FINDING_UNKNOWN;
+        tally.is_founding &= peer->is_up && peer->state == HENGE_RING_JOINING;
+        tally.has_uncovered |= peer->disk.is_uncovered;
     }
-    return ballot;
+    return tally;
 }
 
 /* The node's majority counts joining members, but not a replaced owner that is still in the ring.
  * So half is enough if all the members that make up that majority agree. The view can lag behind
  * the majority, so both must have been steady. */
-bool ballot_is_carried(const struct henge_transfers *transfers, const struct ballot *ballot,
-                       struct votes votes) {
+bool vote_tally_is_carried(const struct henge_transfers *transfers, const struct vote_tally *tally,
+                           struct votes votes) {
     const bool is_steady = transfers->now_ns - transfers->admission.majority_ns >= STEADY_NS;
-    return is_majority(votes.voters, ballot->possible.voters + ballot->missing) ||
-           (2 * votes.voters == ballot->possible.voters && votes.live == ballot->possible.live &&
-            ballot->missing == 0 && is_steady);
+    return is_majority(votes.voters, tally->possible.voters + tally->missing) ||
+           (2 * votes.voters == tally->possible.voters && votes.live == tally->possible.live &&
+            tally->missing == 0 && is_steady);
 }
 
-bool ballot_has_quorum(const struct henge_transfers *transfers, const struct ballot *ballot) {
-    const bool is_outsider = !ballot_is_voter(transfers, transfers->self);
+bool vote_tally_has_quorum(const struct henge_transfers *transfers,
+                           const struct vote_tally *tally) {
+    const bool is_outsider = !vote_tally_is_voter(transfers, transfers->self);
     /* Members that have left start without a list of owners. If they meet each other first, they
      * found a second cluster, and only the holders that they remember give that away. */
-    if (ballot->is_founding && can_write(transfers, ballot->missing)) {
+    if (tally->is_founding && can_write(transfers, tally->missing)) {
         return false;
     }
-    return ballot->possible.voters + ballot->missing == 0 ||
-           ballot_is_carried(transfers, ballot, ballot->answered) ||
-           (is_outsider && is_majority(ballot->answered.voters, ballot->possible.voters));
+    return tally->possible.voters + tally->missing == 0 ||
+           vote_tally_is_carried(transfers, tally, tally->answered) ||
+           (is_outsider && is_majority(tally->answered.voters, tally->possible.voters));
 }
 
-struct votes ballot_votes_for(const struct henge_transfers *transfers, const struct ballot *ballot,
-                              struct range *piece) {
-    struct votes votes = ballot->vouched;
+struct votes vote_tally_votes_for(const struct henge_transfers *transfers,
+                                  const struct vote_tally *tally, struct range *piece) {
+    struct votes votes = tally->vouched;
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
         if (peer->testimony.doubts.count > 0 && vouches(peer) &&
             ranges_cut(&peer->testimony.doubts, piece)) {
-            votes.voters -= ballot_is_voter(transfers, peer);
+            votes.voters -= vote_tally_is_voter(transfers, peer);
             votes.live--;
         }
     }

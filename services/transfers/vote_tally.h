@@ -12,7 +12,7 @@ struct votes {
     uint32_t live; /* members that are up, in either ring */
 };
 
-struct ballot {
+struct vote_tally {
     struct votes possible, answered, vouched;
     uint32_t missing;   /* holders that the ring has lost without a removal, so it may be wrong */
     uint32_t awaited;   /* voters that should still answer */
@@ -21,17 +21,17 @@ struct ballot {
     bool has_uncovered; /* a voter */
 };
 
-bool ballot_is_voter(const struct henge_transfers *transfers, const struct store_peer *peer);
+bool vote_tally_is_voter(const struct henge_transfers *transfers, const struct store_peer *peer);
 /* Returns whether the peer can answer, and has not. */
-bool ballot_awaits(const struct henge_transfers *transfers, const struct store_peer *peer);
-struct ballot ballot_count(const struct henge_transfers *transfers);
+bool vote_tally_awaits(const struct henge_transfers *transfers, const struct store_peer *peer);
+struct vote_tally vote_tally_count(const struct henge_transfers *transfers);
 /* Returns whether enough witnesses have answered to decide what becomes of the disk. */
-bool ballot_has_quorum(const struct henge_transfers *transfers, const struct ballot *ballot);
+bool vote_tally_has_quorum(const struct henge_transfers *transfers, const struct vote_tally *tally);
 /* Counts those that vouch for a piece of the claim, and shortens it to where they are the same. */
-struct votes ballot_votes_for(const struct henge_transfers *transfers, const struct ballot *ballot,
-                              struct range *piece);
-bool ballot_is_carried(const struct henge_transfers *transfers, const struct ballot *ballot,
-                       struct votes votes);
+struct votes vote_tally_votes_for(const struct henge_transfers *transfers,
+                                  const struct vote_tally *tally, struct range *piece);
+bool vote_tally_is_carried(const struct henge_transfers *transfers, const struct vote_tally *tally,
+                           struct votes votes);
 
 /* Returns whether so many members can acknowledge a write. */
 static inline bool can_write(const struct henge_transfers *transfers, uint32_t members) {
