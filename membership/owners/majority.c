@@ -6,8 +6,8 @@
  *
  * Until it is first informed, a node without a saved list cannot tell who is new, and lets every
  * owner vote. So it inherits its side from its seed, and from the peers that have a list
- * (own_side.h). Nodes that found a cluster by mistake do claim a majority, until they meet a node
- * that has the real list. */
+ * (own_side.h). Nodes that start a new cluster by mistake do claim a majority, until they meet a
+ * node that has the real list. */
 #include "base/min_max.h"
 #include "base/mutant.h"
 #include "membership/owners/owners_internal.h"
@@ -22,7 +22,7 @@ enum { FOUNDING_PERIODS = 5 };
 
 /* Phases. */
 
-void majority_fetch(struct owners *owners) {
+void majority_enter_fetching(struct owners *owners) {
     const bool is_established = owners->phase == PHASE_INFORMED && !owners->list.is_forming &&
                                 owners->list.version.kind == LIST_CONFIRMED;
     owners->phase = PHASE_FETCHING;
@@ -31,7 +31,7 @@ void majority_fetch(struct owners *owners) {
     owners->list.current_ns = TIME_NEVER;
 }
 
-void majority_informed(struct owners *owners) {
+void majority_enter_informed(struct owners *owners) {
     struct owner_list *list = &owners->list;
     if (owners->phase != PHASE_INFORMED) {
         owners->informed_ns = owners->state->now_ns;
@@ -42,7 +42,7 @@ void majority_informed(struct owners *owners) {
 }
 
 /* A minority proves that some member has a list, although it may be one among many newcomers. To
- * found a cluster then is to start over, which waits until that member cannot be restarting. */
+ * start a new cluster then is to start over, which waits until that member cannot be restarting. */
 static uint64_t founding_deadline(const struct owners *owners) {
     const uint64_t periods = owners->side.inherits_minority ? REBOOT_PERIODS : FOUNDING_PERIODS;
     return owners->phase == PHASE_FETCHING
@@ -50,15 +50,15 @@ static uint64_t founding_deadline(const struct owners *owners) {
                : TIME_NEVER;
 }
 
-static void found_cluster(struct owners *owners) {
+static void start_new_cluster(struct owners *owners) {
     struct list_version *version = &owners->list.version;
     version->kind = version->kind == LIST_BLANK ? LIST_UNCONFIRMED : version->kind;
-    majority_informed(owners);
+    majority_enter_informed(owners);
 }
 
 void majority_answered(struct owners *owners, const struct wire_owners *page) {
     const struct list_summary *peer = &page->summary;
-    /* A node that has just found its cluster may have a table that does not show the partition. */
+    /* The table of a node that has just discovered its cluster may not show the partition. */
     const bool is_in_doubt = !owners->knows_side || owners->side.inherits_minority;
     if (owners->phase == PHASE_FETCHING && is_in_doubt && page->is_minority &&
         !MUTANT(MINORITY_NOT_INHERITED)) {
@@ -96,7 +96,7 @@ uint64_t majority_since(const struct owners *owners) {
     return time_later(history->lacked_majority_ns, time_later(owners->met_ns, owners->rejoined_ns));
 }
 
-void majority_follow(struct owners *owners) {
+void majority_update_version(struct owners *owners) {
     const uint64_t since_ns = time_later(majority_since(owners), owners->informed_ns);
     versions_follow_majority(&owners->list, owners->state,
                              owners->phase == PHASE_INFORMED ? since_ns : TIME_NEVER);
@@ -190,9 +190,9 @@ void majority_step(struct owners *owners, uint64_t watermark_ns, const struct wi
     own_side_update(side, state);
     if (founding_deadline(owners) <= state->now_ns ||
         (owners->phase == PHASE_FETCHING && MUTANT(FOUNDED_IMMEDIATELY))) {
-        found_cluster(owners);
+        start_new_cluster(owners);
     }
-    majority_follow(owners);
+    majority_update_version(owners);
 }
 
 uint64_t majority_deadline(const struct owners *owners) {

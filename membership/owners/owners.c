@@ -96,7 +96,7 @@ void owners_step(struct owners *owners, const struct owners_context *context) {
     stray_step(owners);
     if (meets_cluster(owners, context)) {
         owners->met_ns = owners->state->now_ns;
-        majority_fetch(owners);
+        majority_enter_fetching(owners);
         repair_start(owners, 0);
     }
     expiry_step(&owners->expiry, &owners->list, owners->state);

@@ -92,9 +92,8 @@ void repair_start(struct owners *owners, uint64_t delay_ns);
 
 /* majority.c */
 
-/* These two enter PHASE_FETCHING and PHASE_INFORMED. */
-void majority_fetch(struct owners *owners);
-void majority_informed(struct owners *owners);
+void majority_enter_fetching(struct owners *owners);
+void majority_enter_informed(struct owners *owners);
 /* A peer whose list is not obsolete has answered a request. */
 void majority_answered(struct owners *owners, const struct wire_owners *page);
 /* See owners_are_settling. */
@@ -102,7 +101,7 @@ bool majority_is_settling(const struct owners *owners);
 /* Returns since when this node has had a majority, or TIME_NEVER. */
 uint64_t majority_since(const struct owners *owners);
 /* Brings the list's version up to date. */
-void majority_follow(struct owners *owners);
+void majority_update_version(struct owners *owners);
 void majority_step(struct owners *owners, uint64_t watermark_ns, const struct wire_claim *claim);
 uint64_t majority_deadline(const struct owners *owners);
 

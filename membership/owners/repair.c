@@ -21,7 +21,7 @@ static uint64_t margin_ms(const struct node_state *state) {
 }
 
 static struct list_summary summarize(struct owners *owners) {
-    majority_follow(owners);
+    majority_update_version(owners);
     struct list_summary summary = versions_summarize(owners->state);
     summary.is_fetching = owners->phase != PHASE_INFORMED;
     summary.has_majority = owners->side.cluster.has_majority;
@@ -141,7 +141,7 @@ static enum list_rank rank_of(const struct owners *owners, const struct list_sum
 static void note_rank(struct owners *owners, enum list_rank rank) {
     if (rank >= RANK_SENIOR && owners->phase == PHASE_INFORMED &&
         !MUTANT(BETTER_LIST_NOT_AWAITED)) {
-        majority_fetch(owners);
+        majority_enter_fetching(owners);
         repair_hurry(owners);
     }
 }
@@ -202,10 +202,10 @@ static void note_merged(struct owners *owners, const struct list_summary *peer,
         return;
     }
     if (!peer->is_forming) {
-        majority_informed(owners);
+        majority_enter_informed(owners);
     }
     own_side_update(&owners->side, owners->state);
-    majority_follow(owners);
+    majority_update_version(owners);
     versions_merge(&owners->list, owners->state, peer, rank);
 }
 

@@ -105,7 +105,7 @@ static void give_up_list(struct owners *owners) {
     list->is_forming = true;
     if (owners->phase != PHASE_ALONE) { /* it has met other strays first */
         owners->host.give_up_place(owners->host.context);
-        majority_fetch(owners);
+        majority_enter_fetching(owners);
         repair_start(owners, 0);
     }
     own_side_inherit(&owners->side, state, true); /* until a peer has stated its side */
