@@ -18,9 +18,14 @@ sed 's/^henge_layer(ring IN ring USES base/henge_layer(ring IN ring/' "$scratch/
 expect 1 "ring must not include base" tools/dev/checks/layers "$scratch/tree"
 cp "$scratch/table" cmake/layers.cmake
 
+# The rest of the tree is complete without the layer.
+rm -rf replication
+expect 0 "clean" tools/dev/checks/layers "$scratch/tree"
+
 # The other sources would only slow down each run.
 find . -name '*.c' ! -path ./ring/lookup.c -delete
-find admin bench examples replication/servers replication/lib/replica tests tools -name '*.h' -delete
+find admin bench examples tests tools -name '*.h' -delete
+mkdir -p replication/lib/replica
 
 # refused FILE INCLUDE-LINE RULE
 refused() {
@@ -75,6 +80,21 @@ for header in core/roles/store_link.h core/evidence/link_table.h; do
     refused "$header" '#include "core/runtime/runtime_internal.h"' "services must not reach"
     mv "$scratch/header" "$header"
 done
+
+# Nothing outside the layer includes it, not even a test.
+for file in core/runtime/planted.c admin/planted.c tools/sim/planted.c bench/planted.c tests/planted.c; do
+    refused "$file" '#include "replication/lib/replica/planted.h"' "replication/ is optional"
+done
+refused tests/planted.c '#include <replication/lib/replica/planted.h>' "replication/ is optional"
+
+# The list of private headers has exactly those that the layer uses.
+list=replication/lib/private-headers
+printf '# planted\nbase/bytes.h\n' >"$list"
+expect 1 "$list:2: the layer does not use \"base/bytes.h\"" tools/dev/checks/layers "$scratch/tree"
+printf '#include "base/bytes.h"\n#include "henge/node.h"\n' >replication/lib/replica/user.c
+refused replication/lib/replica/planted.c '#include "base/hash.h"' "\"base/hash.h\" is not in $list"
+said=$(tools/dev/checks/layers "$scratch/tree" 2>&1) || true
+case $said in *"$list"*) fail "an exact list is refused" ;; esac
 
 # What is allowed must not be refused (whatever else is).
 printf '/* planted: malloc( */\n#include "ring/ring.h"\n#include <stdio.h>\n' >ring/planted.c
