@@ -273,8 +273,9 @@ struct henge_config {
      * detection by one period on average. Timeouts and suspicions are unaffected. */
     uint32_t probe_skipped_periods;
 
-    /* Managed topology. libhenge only validates these settings: the application passes them to
-     * henge_topology_configure and henge_topology_create (henge/topology.h), as henged does. */
+    /* Managed topology. The application passes these settings to henge_topology_configure and
+     * henge_topology_create (henge/topology.h), as henged does. Gossip mode also uses
+     * topology.replicas and topology.init_members. */
 
     /* topology.store: a URL for henge_store_open, or "none" to take part without access to the
      * store. Empty (the default) does not take part. It must not contain credentials. */
@@ -288,7 +289,9 @@ struct henge_config {
     /* topology.out_after_s: 0..2592000 (600). How long a member may be down before its ranges are
      * re-replicated. 0 means only on request, which is an out_after_ms of UINT32_MAX. */
     uint32_t topology_out_after_s;
-    uint32_t topology_replicas; /* topology.replicas: 1..8 (3), fixed at initialization */
+    /* topology.replicas: 1..8 (3), fixed at initialization. In gossip mode, the fewest owners that
+     * removals leave, and the owners per key that stop checks assume if there are no transfers. */
+    uint32_t topology_replicas;
     /* topology.init_members: 0..65534 (0). Initializes the topology, or a store with transfers,
      * once it has this many members. 0 waits for `henge topology init` or `henge init`. */
     uint32_t topology_init_members;
@@ -385,7 +388,7 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_config_set(struct henge_co
                                                                  char *reason_out,
                                                                  size_t reason_bytes);
 
-/* Loads settings from a UTF-8 text file of at most 16 KiB.
+/* Loads settings from a text file of at most 16 KiB, in UTF-8 or, with a byte-order mark, UTF-16.
  *
  *     # a comment
  *     name = store-1          # `name: store-1` also works

@@ -2,7 +2,7 @@
  *
  * A node with the setting `view_file` keeps its view in that file. A follower loads the file into
  * an ordinary struct henge_view, for the lookups of routing.h, reader.h, ring.h and members.h.
- * docs/followers.md has an example and the file's format.
+ * docs/followers.md has an example, and docs/internals/file-formats.md the file's format.
  *
  * A follower has no thread, socket or cluster key, and holds no descriptor, mapping or lock between
  * calls. It therefore keeps working on both sides of a fork, and nothing that happens to the file

@@ -14,7 +14,8 @@
  * When many members degrade together, the cause is usually shared, and moving keys would only add
  * load. Therefore at most health.members_percent of the members shed keys, FAILING ones first, with
  * a minimum allowance of one. A member sheds nothing while more than half of all members are at
- * least as unhealthy as it is. These limits apply to each role separately.
+ * least as unhealthy as it is. These limits apply to each role separately. A member with transfers
+ * (henge/transfers.h) does not shed all of its keys if that would leave fewer owners than replicas.
  *
  * Members also measure each other. One that answers half of its probes later than health.slow_ms,
  * while others answer on time, is "found slow". This is informational and moves no keys.

@@ -1,14 +1,18 @@
 /* henge/henge.h - umbrella header, and the conventions that apply to the whole API.
  *
- * Most applications take one of three paths, which docs/embedding.md describes. Each starts a node
- * with henge_open (config.h, node.h), and everything that is not listed here is advanced.
+ * Most applications take one of four paths, which docs/embedding.md describes. The first three
+ * start a node with henge_open (config.h, node.h), and can send requests with messenger.h.
+ * docs/reference/api.md begins with the functions that they need. Everything else is advanced.
  *
  *   Membership only      The live members, their metadata, and events when they change.
  *                        members.h, events.h; examples/watch.c
  *   A cache or router    Also the owners of each key. The ring is eventually consistent, so nodes
  *                        disagree during a change or a partition.
  *                        reader.h, routing.h; examples/embed.c
- *   A replicated store   Linearizable operations on your storage engine, with etcd or Kubernetes.
+ *   A storage engine     Also which ranges to fetch and delete, and which copies are complete. The
+ *                        engine replicates its own data, and needs no external service.
+ *                        transfers.h, fetch.h; examples/quorum, docs/storage-engines.md
+ *   A replicated store   henge replicates your engine, linearizably, with etcd or Kubernetes.
  *                        server.h, storage.h, replica.h; replication/examples/replica.c
  *
  * Who owns a key. Obtain a view (reader.h), and use one lookup for reads and one for writes

@@ -158,7 +158,8 @@ henge_node_set_metadata(struct henge_node *node, const char *key, const char *va
  * keys is roughly proportional to the weight, and a node with weight 0 owns none. The value stays
  * in effect until the next call or until the node is destroyed; henge_node_keep_ring_settings
  * persists it. Any tokens chosen for the new weight (ring.token_choices) are saved in
- * data_dir before the call returns. [may block, about a millisecond, or for that disk write] */
+ * data_dir before the call returns. With transfers and ring.await_data, a drop to 0 takes effect
+ * only after a handoff (henge/transfers.h). [may block, about a millisecond, or for that write] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_set_weight(struct henge_node *node,
                                                                       unsigned weight);
 
@@ -169,7 +170,8 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_set_weight(struct hen
  *   HENGE_RING_JOINING   Owns no keys, unless no other member is able to own them.
  *
  * The state stays in effect until the next call or until the node is destroyed;
- * henge_node_keep_ring_settings persists DRAINING. [may block, about a millisecond] */
+ * henge_node_keep_ring_settings persists DRAINING. A node with transfers withdraws a drain that
+ * would leave too few owners (henge/transfers.h). [may block, about a millisecond] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_node_set_ring_state(struct henge_node *node, enum henge_ring_state state);
 

@@ -116,7 +116,8 @@ HENGE_PUBLIC bool henge_view_is_ring_pending(const struct henge_view *view);
 
 /* Finds the first `count` owners of a hash in the current ring, like henge_ring_owners and with the
  * same status codes. In addition, it lists the pending owners: members that own the hash in the
- * next ring but not in the current one. Send writes to both sets. [wait-free] */
+ * next ring but not in the current one. Send writes to both sets. henge_view_locate_all
+ * (henge/routing.h) also finds their endpoints, so prefer that for requests. [wait-free] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_view_route(const struct henge_view *view,
                                                                  uint64_t hash, size_t count,
                                                                  struct henge_route *route_out);

@@ -181,7 +181,8 @@ struct henge_replica_options {
      * owner is short of disk space, a few seconds are enough. UINT32_MAX: never collect them. */
     uint32_t tombstone_age_s;
 
-    /* Optional. Receives the topology's CHANGE_ENDED, GAINED and LOST events, on shard 0. */
+    /* Optional. Receives the topology's CHANGE_ENDED, PRIMARY_GAINED and PRIMARY_LOST events, on
+     * shard 0. */
     void (*topology_event)(void *context, const struct henge_topology_event *event);
 
     /* Optional, for an application with one shard that converts from gossip mode while it runs.

@@ -382,7 +382,7 @@ henge_ring_diff_begin(const struct henge_ring *old_ring, const struct henge_ring
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_ring_diff_next(struct henge_ring_diff_cursor *cursor, struct henge_ring_move *move_out);
 
-/* --- Serialization (the format is specified in docs/ring.md) --- */
+/* --- Serialization (the format is specified in docs/internals/file-formats.md) --- */
 
 /* Returns the size of the serialized ring. O(slots). For a ring of a view, call it inside a
  * section. */

@@ -97,7 +97,8 @@ struct henge_store_credentials {
  *   kubernetes://[HOST:PORT]/[NAMESPACE/]NAME   a ConfigMap; the defaults are those of the pod
  *
  * Proxy environment variables are ignored. A pod's token is sent to an explicit HOST only if the
- * pod's CA verifies it.
+ * pod's CA verifies it. etcd:// sends a password only over loopback. If a proxy encrypts the
+ * connection, write http:// instead.
  *
  * HENGE_INVALID: the URL is malformed or contains credentials, or a file cannot be read.
  * HENGE_UNSUPPORTED: libcurl is not available. HENGE_SYSTEM, HENGE_NO_MEMORY.

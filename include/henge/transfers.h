@@ -7,9 +7,12 @@
  *   every owner has fetched the range from this member.
  * - It never reports a range as complete while all of its holders are unreachable.
  *
- * Create the transfers after the node has joined and before it accepts writes. A new store must
- * also be initialized, once, on one of its members: see henge_transfers_initialize. Then run this
- * whenever henge_transfers_fd is readable, a fetch has arrived, or next_ns has come:
+ * docs/storage-engines.md is the guide, and examples/quorum is a complete engine.
+ *
+ * Create the transfers before the node accepts writes and, without has_quorum_writes, after it has
+ * joined. A new store must also be initialized, once, on one of its members: see
+ * henge_transfers_initialize. Then run this whenever henge_transfers_fd is readable, a fetch has
+ * arrived, or next_ns has come:
  *
  *     struct henge_transfer_event event;
  *     uint64_t next_ns;
@@ -35,15 +38,17 @@
  * The application's part:
  *
  * - Accept a write only while this member is an owner or a pending owner of the key, and send it
- *   to all of them (henge_view_route). Keep that view, with henge_view_pin if necessary, until the
- *   write is stored: that is how henge knows when a member has stopped accepting a ring's writes.
+ *   to all of them (henge_view_locate_all). Keep that view, with henge_view_pin if necessary, until
+ *   the write is stored: that is how henge knows when a member has stopped accepting a ring's
+ *   writes.
  * - For a FETCH, merge the sources' keys into the local ones, so that the newer version wins.
  *   Read until `sources_needed` sources that have the range (henge_transfers_has) have been read;
- *   if there are fewer, read all sources and wait until none is down. A FETCH can be for a range
- *   that this member already has, so compare before copying.
+ *   if there are fewer, read all sources and wait until none is down. henge/fetch.h keeps that
+ *   count. A FETCH can be for a range that this member already has, so compare before copying.
  * - As a source, serve everything that is stored in the range, whether or not it is complete or
  *   still owned.
- * - Answer reads only where henge_transfers_has. Elsewhere a missing key is unknown, not absent.
+ * - Return a value only where henge_transfers_has. Elsewhere a missing key is unknown, not absent,
+ *   so reply that the copy is incomplete. A quorum of the next owners needs that reply.
  *
  * With ring.await_data = yes, a new member is JOINING until it has its data, and one whose weight
  * drops to 0, by a call or by its health, is DRAINING until it has handed off. To remove a member,
