@@ -283,6 +283,19 @@ static json_t *transfers_summary(const json_t *info) {
     return summary;
 }
 
+/* Makes the finding the worst one after the critical conditions, which may explain it. */
+static void finding_insert(json_t *document, enum health_level level, const char *text) {
+    json_t *findings = json_object_get(document, "findings");
+    size_t place = 0;
+    while (health_level_of(json_array_get(findings, place)) == HEALTH_CRITICAL) {
+        place++;
+    }
+    (void)json_array_insert_new(findings, place, finding_of(level, text, ""));
+    if (place == 0) {
+        json_put_text(document, "level", health_level_text(level));
+    }
+}
+
 json_t *health_document(const json_t *info, const json_t *members, const json_t *ring) {
     json_t *document = json_object();
     json_t *counts = counts_create();
@@ -308,6 +321,11 @@ json_t *health_document(const json_t *info, const json_t *members, const json_t 
     versions_put(document, info, members);
     json_put(document, "conditions", conditions);
     json_put(document, "findings", findings);
+    /* A daemon that cannot read the topology does not know whether keys are unavailable. */
+    const char *error = json_text(info, "topology_error", NULL);
+    if (error != NULL) {
+        finding_insert(document, HEALTH_UNKNOWN, error);
+    }
     return document;
 }
 
@@ -315,14 +333,8 @@ void health_require_alive(json_t *document, int64_t least) {
     const int64_t alive = json_number(document, "alive", 0);
     if (alive < least) {
         char text[96];
-        json_t *findings = json_object_get(document, "findings");
-        size_t place = 0; /* after the critical conditions, which may explain it */
-        while (health_level_of(json_array_get(findings, place)) == HEALTH_CRITICAL) {
-            place++;
-        }
         snprintf(text, sizeof(text),
                  "only %" PRId64 " of the required %" PRId64 " members are alive", alive, least);
-        (void)json_array_insert_new(findings, place, finding_of(HEALTH_CRITICAL, text, ""));
-        json_put_text(document, "level", health_level_text(HEALTH_CRITICAL));
+        finding_insert(document, HEALTH_CRITICAL, text);
     }
 }

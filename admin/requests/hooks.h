@@ -15,6 +15,8 @@ struct henge_topology;
 struct roster_facts {
     uint32_t replicas; /* 0: not known */
     json_t *weights;   /* {name: weight}, or NULL; valid until the next call of a hook */
+    /* Unless it is NULL, the roster cannot be read, and this returns the error that says why. */
+    answer_function *refuse;
 };
 
 /* Whether an application's topology lets it serve. */

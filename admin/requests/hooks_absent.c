@@ -69,7 +69,7 @@ static void print_nothing(struct henge_admin *admin, FILE *out) {
 static struct roster_facts no_roster(struct henge_admin *admin, bool needs_weights) {
     (void)admin;
     (void)needs_weights;
-    return (struct roster_facts){0};
+    return (struct roster_facts){.refuse = refuse};
 }
 
 static struct topology_standing no_problem(const struct henge_admin *admin) {

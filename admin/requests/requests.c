@@ -249,6 +249,11 @@ static void info_amend(struct henge_admin *admin, const json_t *request, json_t 
     }
 }
 
+/* Under a managed topology, replicas and loads would be wrong if they came from the defaults. */
+static bool lacks_roster(const struct henge_admin *admin, const struct henge_view *view) {
+    return henge_view_epoch(view) != 0 && admin->roster.refuse != NULL;
+}
+
 static uint32_t replicas_of(const struct henge_admin *admin, const struct henge_view *view,
                             uint32_t otherwise) {
     const uint32_t replicas =
@@ -289,6 +294,9 @@ static json_t *read_lookup(struct henge_admin *admin, const struct henge_view *v
     const char *key = json_text(request, "key", NULL);
     int64_t count = json_number(request, "count", 1);
     if (json_flag(request, "all_replicas")) {
+        if (lacks_roster(admin, view)) {
+            return admin->roster.refuse(admin, CONTROL_NO_CLIENT, request);
+        }
         count = replicas_of(admin, view, (uint32_t)count);
     }
     if (key == NULL) {
@@ -333,8 +341,12 @@ static json_t *read_ring(struct henge_admin *admin, const struct henge_view *vie
                          const json_t *request) {
     enum henge_status status = HENGE_OK;
     const char *member = json_text(request, "placement_of", NULL);
+    /* A client that only routes by the saved ring does not need the loads. */
+    if (lacks_roster(admin, view) && !json_flag(request, "saved")) {
+        return admin->roster.refuse(admin, CONTROL_NO_CLIENT, request);
+    }
     json_t *document = json_ring(view, json_flag(request, "ranges"), &status);
-    if (status == HENGE_OK &&
+    if (status == HENGE_OK && !lacks_roster(admin, view) &&
         ring_report_load(document, view, replicas_of(admin, view, RING_LOAD_REPLICAS),
                          admin->roster.weights) != HENGE_OK) {
         json_decref(document);

@@ -208,7 +208,9 @@ static json_t *roster_put(struct own_topology *own, uint64_t client, const json_
 
 static void amend_ring(struct henge_admin *admin, const json_t *request, json_t *reply) {
     struct own_topology *own = &admin->replication->topology;
-    if (json_object_get(reply, "epoch") != NULL && own->topology != NULL) {
+    if (own->topology == NULL) {
+        (void)json_object_del(reply, "epoch"); /* clients would conclude that the roster is empty */
+    } else if (json_object_get(reply, "epoch") != NULL) {
         json_t *both = json_pack("{sO sO*}", "reply", reply, "placement_of",
                                  json_object_get(request, "placement_of"));
         json_decref(own_topology_run(own, roster_put, CONTROL_NO_CLIENT, both));

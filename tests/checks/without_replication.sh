@@ -113,10 +113,13 @@ eventually 3 keys_of_full env HENGE_NAME=heavy HENGE_WEIGHT=50
 
 # The daemon routes too, but must not answer questions about the topology as if in gossip mode.
 eventually "is full, with fencing token" "$lean/henge" lookup key --control "$scratch/lean"
-for command in load "topology show" "topology ok-to-stop lean" "wait --stable" "wait --drained full"; do
+for command in load "topology show" "topology ok-to-stop lean" "wait --stable" "wait --drained full" \
+    status ring "explain full" "explain --key key"; do
     read -ra words <<<"$command"
     expect 1 "lean cannot answer this, because its henge $absent" \
         "$tools/henge" "${words[@]}" --control "$scratch/lean"
 done
+expect 3 "HENGE UNKNOWN - lean cannot answer this" "$tools/henge" check --control "$scratch/lean"
+expect 0 "" "$lean/henge" ring --save saved.ring --control "$scratch/lean"
 expect 0 alive "$lean/henge" wait --alive 2 --control "$scratch/lean"
 finish
