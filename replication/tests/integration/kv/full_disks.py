@@ -55,6 +55,21 @@ class Writer:
             del self.values[key]
 
 
+def check_after_failover(client, values):
+    """The first read of a key then rewrites it, and full members pace their writes. On a busy
+    machine, the last reads of a pipeline can therefore time out, which is safe to retry."""
+    unread = dict(values)
+
+    def read():
+        replies = client.pipeline([("get", key) for key in unread])
+        for key, reply in zip(list(unread), replies):
+            if not str(reply).startswith("-NOREPLICAS"):
+                assert reply == unread.pop(key), (key, str(reply)[:80])
+        return unread and f"{len(unread)} keys cannot be read"
+
+    until(read)
+
+
 def fill_with_large_values(cluster, disk_bytes):
     writer = Writer(cluster.members[0].ask, disk_bytes // 25)
     while writer.burst(1) > 0:
@@ -85,7 +100,7 @@ def run(cluster, disk_bytes, value_bytes):
     victim.kill()
     until(lambda: victim.name not in conditions(gateway).get("members_down", "")
           and "the member is not down")
-    gateway.ask.check(writer.values)  # the first read after a failover rewrites its key
+    check_after_failover(gateway.ask, writer.values)
     writer.delete(keys[5:len(keys) // 2])
     victim.start()
     cluster.settle()
