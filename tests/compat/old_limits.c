@@ -5,6 +5,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
+
+/* The transfers' metrics appear once the node has sampled its members' stores. */
+static enum henge_status await_sample(struct henge_node *node) {
+    for (int ms = 0; ms < 60000; ms++) {
+        struct henge_stats stats = {.size_bytes = sizeof(stats)};
+        const enum henge_status status = henge_stats_get(node, &stats);
+        if (status != HENGE_OK || stats.transfers_members != 0) {
+            return status;
+        }
+        (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+    }
+    return HENGE_TIMEOUT;
+}
 
 int main(int argc, char **argv) {
     static char text[64 * 1024];
@@ -25,6 +39,7 @@ int main(int argc, char **argv) {
     enum henge_status status = henge_open(&config, NULL, 1000, &node, NULL, 0);
     status = status == HENGE_OK ? henge_node_set_metadata(node, "a", text) : status;
     status = status == HENGE_OK ? henge_transfers_create(node, &options, &transfers) : status;
+    status = status == HENGE_OK ? await_sample(node) : status;
     if (status == HENGE_OK) {
         status = henge_stats_prometheus(node, text, strtoul(argv[1], NULL, 10), &bytes);
     }
