@@ -6,6 +6,10 @@
 #include "services/transfers/store_files.h"
 #include "tests/fuzz/fuzz.h"
 
+#ifndef STATE_VECTORS /* the build supplies an absolute path */
+#define STATE_VECTORS "tests/vectors/state_file"
+#endif
+
 static void seal(const struct file_content *log) {
     struct bytes_reader rows =
         bytes_reader_of(log->bytes + STATE_LOG_HEADER_BYTES, log->size - STATE_LOG_HEADER_BYTES);
