@@ -183,7 +183,7 @@ static void tally_dead_owners(void) {
     }
 }
 
-/* Tombstones are collected during a fault only if it outlasts keep_ms. */
+/* Tombstones are collected during a fault only if it lasts longer than keep_ms. */
 static void outlast_long_keep(uint32_t percent) {
     if (world.parameters.keeps_long && chance(percent)) {
         world_run(between(LONG_KEEP_MS, 2 * LONG_KEEP_MS));
