@@ -5,10 +5,11 @@
 
 #define ABSENT "henge was built without the managed topology and replication"
 
-/* The runtime reads two of the topology.* settings itself. */
+/* The runtime reads three of the topology.* settings itself. */
 static bool needs_replication(const char *key) {
     return strncmp(key, "topology.", strlen("topology.")) == 0 &&
-           strcmp(key, "topology.replicas") != 0 && strcmp(key, "topology.stall_ms") != 0;
+           strcmp(key, "topology.init_members") != 0 && strcmp(key, "topology.replicas") != 0 &&
+           strcmp(key, "topology.stall_ms") != 0;
 }
 
 static bool differs(const struct henge_config *one, const struct henge_config *other,

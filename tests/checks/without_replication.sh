@@ -82,8 +82,9 @@ expect 2 "topology.store: henge $absent" "$lean/henged" --insecure --topology-st
 for store in none "file://$PWD/topology"; do
     expect 1 "topology.store: henge was built without" env HENGE_TOPOLOGY_STORE="$store" ./embed
 done
-expect 0 "topology.init_members is ignored" env HENGE_NAME=a HENGE_BIND=127.0.0.1:0 HENGE_INSECURE=yes \
-    HENGE_TOPOLOGY_INIT_MEMBERS=3 HENGE_TOPOLOGY_STALL_MS=5000 ./logs
+expect 0 "topology.out_after_s is ignored" env HENGE_NAME=a HENGE_BIND=127.0.0.1:0 HENGE_INSECURE=yes \
+    HENGE_TOPOLOGY_OUT_AFTER_S=60 HENGE_TOPOLOGY_INIT_MEMBERS=3 HENGE_TOPOLOGY_REPLICAS=2 \
+    HENGE_TOPOLOGY_STALL_MS=5000 ./logs
 [[ $said != *ignored*ignored* ]] || fail "a default, or a setting that the runtime reads, is reported as ignored"
 
 mkdir data
