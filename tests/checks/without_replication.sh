@@ -121,6 +121,7 @@ for command in load "topology show" "topology ok-to-stop lean" "wait --stable" "
         "$tools/henge" "${words[@]}" --control "$scratch/lean"
 done
 expect 3 "HENGE UNKNOWN - lean cannot answer this" "$tools/henge" check --control "$scratch/lean"
-expect 0 "" "$lean/henge" ring --save saved.ring --control "$scratch/lean"
+expect 0 "The ring is that of epoch" "$lean/henge" ring --save saved.ring --control "$scratch/lean"
+[[ $said != *WEIGHT* ]] || fail "a daemon that cannot read the roster shows the members' weights"
 expect 0 alive "$lean/henge" wait --alive 2 --control "$scratch/lean"
 finish

@@ -78,10 +78,10 @@ int verb_check(int argc, char **argv) {
         .parser = check_parse,
         .doc =
             "Health check for monitoring systems: prints one line and exits with 0 (OK), 1 "
-            "(warning), 2 (critical) or 3 (unknown: usage error).\vThe exit code is the severity "
-            "of the node's worst active condition, and the line ends with the names of all active "
-            "conditions. A daemon that does not respond is critical. 'henge status' shows each "
-            "condition's cause and remedy.",
+            "(warning), 2 (critical) or 3 (unknown: a usage error, or a node that cannot read its "
+            "managed topology).\vThe exit code is the severity of the node's worst active "
+            "condition, and the line ends with the names of all active conditions. A daemon that "
+            "does not respond is critical. 'henge status' shows each condition's cause and remedy.",
         .children = common_options_child};
     struct check_options options = {.timeout_s = TIMEOUT_S};
     argp_err_exit_status = HEALTH_UNKNOWN;

@@ -77,6 +77,16 @@ static int save(const char *path, const json_t *reply) {
     return code;
 }
 
+/* A daemon that cannot read its managed topology can save the ring, but not describe it. */
+static void show_saved_ring(const json_t *document, FILE *out) {
+    if (json_object_get(document, "epoch") != NULL &&
+        json_object_get(document, "replicas") == NULL) {
+        show_ring_installed(document, out);
+    } else {
+        show_ring(document, out);
+    }
+}
+
 static int ask(const struct ring_options *options) {
     json_t *request = command_request("ring");
     json_put_bool(request, "ranges", options->with_ranges);
@@ -90,7 +100,7 @@ static int ask(const struct ring_options *options) {
     /* A file that is written to standard output must not be followed by a table. */
     const bool is_file_only = options->save != NULL && atomic_file_is_stdout(options->save);
     if (code == COMMAND_OK && !is_file_only) {
-        code = command_show(reply, show_ring);
+        code = command_show(reply, options->save != NULL ? show_saved_ring : show_ring);
     }
     json_decref(reply);
     return code;
