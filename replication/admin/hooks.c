@@ -78,14 +78,22 @@ static void record_load(struct henge_admin *admin) {
 
 /* ---- requests about the topology ---- */
 
+static const char unobserved[] = "cannot observe the topology; see the daemon's log";
+
+static json_t *refuse(struct henge_admin *admin, uint64_t client, const json_t *request) {
+    (void)admin;
+    (void)client;
+    (void)request;
+    return control_error(henge_status_text(HENGE_SYSTEM), "%s", unobserved);
+}
+
 /* A function that plans runs on the server's thread, because it would stall an application's. */
 static json_t *topology_run(struct henge_admin *admin, topology_function *function, bool plans,
                             uint64_t client, const json_t *request) {
     struct own_topology *own = &admin->replication->topology;
     own_topology_observe(own);
     if (own->topology == NULL) {
-        return control_error(henge_status_text(HENGE_SYSTEM),
-                             "cannot observe the topology; see the daemon's log");
+        return refuse(admin, client, request);
     }
     own->reader = admin->reader;
     return plans ? function(own, client, request)
@@ -187,7 +195,9 @@ static void amend_info(struct henge_admin *admin, const json_t *request, json_t 
     struct own_topology *own = &admin->replication->topology;
     const bool has_epoch = admin_is_managed(admin);
     (void)request;
-    if (has_epoch || admin->options->config.topology_store[0] != '\0') {
+    if (has_epoch && own->has_observer_failed) {
+        json_put_text(reply, "topology_error", unobserved);
+    } else if (has_epoch || admin->options->config.topology_store[0] != '\0') {
         json_put(reply, "topology", own_topology_summary(own, has_epoch));
     } else {
         own_topology_recheck(own); /* an application may supply its own store */
@@ -241,7 +251,9 @@ static struct roster_facts roster(struct henge_admin *admin, bool needs_weights)
     if (needs_weights && is_partitioned(admin)) {
         own_topology_learn_weights(own);
     }
-    return (struct roster_facts){.replicas = own->replicas, .weights = own->weights};
+    return (struct roster_facts){.replicas = own->replicas,
+                                 .weights = own->weights,
+                                 .refuse = own->has_observer_failed ? refuse : NULL};
 }
 
 static struct topology_standing standing(const struct henge_admin *admin) {

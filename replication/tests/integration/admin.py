@@ -163,6 +163,14 @@ class Application(Case):
         for scrape in scrapes:
             self.assertRegex(scrape.recv(100), b"^HTTP/1.1 ")
 
+    def test_an_omitted_topology_is_not_taken_for_gossip_mode(self):
+        self.touch("topology.omitted")
+        self.spawn_managed()
+        expect("pass it to henge_admin_open", self.log)
+        for command in ("ring", "status", "explain a", "explain --key key"):
+            self.assertIn("cannot observe the topology", self.henge(*command.split()))
+        expect("UNKNOWN - cannot observe the topology", self.henge, "check")
+
     def test_closed_standard_input(self):
         self.touch("stdin.closed")
         self.start_managed()

@@ -5,6 +5,7 @@
  *     NAME.slow  it takes 300 ms             stdin.closed  standard input is closed
  *     children.ignored  SIGCHLD is ignored   children.reaped  a signal handler reaps them all
  *     database.fail  the condition app.database_down is active
+ *     topology.omitted  it does not pass its topology to henge_admin_open
  *     N.copies  without a topology, it has an empty store with N replicas, 1 or 2 */
 #include <henge/admin.h>
 #include <henge/henge.h>
@@ -141,6 +142,7 @@ int main(void) {
     struct henge_topology_store store;
     struct henge_node *node;
     struct henge_admin *admin;
+    struct henge_topology *topology = NULL;
     struct henge_transfers *transfers = NULL;
     uint64_t next_ns;
     char reason[HENGE_REASON_BYTES];
@@ -156,15 +158,16 @@ int main(void) {
     bool is_ok =
         (!has_topology ||
          (henge_topology_configure(&config, &settings, &store, reason, bytes) == HENGE_OK &&
-          henge_topology_create(node, &settings, &options.topology, reason, bytes) == HENGE_OK)) &&
+          henge_topology_create(node, &settings, &topology, reason, bytes) == HENGE_OK)) &&
         create_store(node, &transfers) &&
         (!exists("stdin", "closed") || close(STDIN_FILENO) == 0) &&
         henge_condition_define(node, "app.database_down", HENGE_SEVERITY_CRITICAL, true) ==
-            HENGE_OK &&
-        henge_admin_open(node, &config, &options, &admin, reason, bytes) == HENGE_OK;
+            HENGE_OK;
+    options.topology = exists("topology", "omitted") ? NULL : topology;
+    is_ok = is_ok && henge_admin_open(node, &config, &options, &admin, reason, bytes) == HENGE_OK;
     if (is_ok) {
         fprintf(stderr, "open [%s]\n", henge_admin_url(admin));
-        is_ok = !has_topology || run(options.topology);
+        is_ok = !has_topology || run(topology);
         while (is_ok && !is_leaving) {
             is_ok = check_database(node) == HENGE_OK &&
                     (transfers == NULL ||
@@ -175,8 +178,8 @@ int main(void) {
     } else {
         fprintf(stderr, "%s\n", reason);
     }
-    if (options.topology != NULL) {
-        henge_topology_destroy(options.topology);
+    if (topology != NULL) {
+        henge_topology_destroy(topology);
     }
     if (transfers != NULL) {
         henge_transfers_destroy(transfers);
