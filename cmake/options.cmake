@@ -1,11 +1,18 @@
 # Compiler settings of every target, and the foreign libraries by pkg-config.
-include(CheckCCompilerFlag)
 include(CheckCSourceCompiles)
 include(CheckLinkerFlag)
 include(CheckPIESupported)
 include(CheckSymbolExists)
 
-set(CMAKE_C_STANDARD 11)
+set(oldest_GNU 16)
+set(oldest_Clang 22)
+if(CMAKE_C_COMPILER_VERSION VERSION_LESS "${oldest_${CMAKE_C_COMPILER_ID}}")
+    message(FATAL_ERROR "henge needs GCC ${oldest_GNU} or Clang ${oldest_Clang}, but ${CMAKE_C_COMPILER} is "
+        "version ${CMAKE_C_COMPILER_VERSION}. Set CC to a newer compiler, and use an empty build directory.")
+endif()
+
+# The public headers stay valid C11 and C++17, because applications compile them with their own flags.
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
@@ -116,8 +123,8 @@ add_compile_definitions(_GNU_SOURCE)
 if(NOT HENGE_LIBRARY_ONLY)
     add_compile_options(-Wall -Wextra -Wpedantic -Wconversion -Wshadow -Wstrict-prototypes
         -Wmissing-prototypes)
-    if(CMAKE_C_COMPILER_ID MATCHES Clang AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 10)
-        # Integer constants are enumerators here. Clang 19 warns when one meets a double.
+    if(CMAKE_C_COMPILER_ID MATCHES Clang)
+        # Integer constants are enumerators here, and Clang warns when one meets a double.
         add_compile_options(-Wno-enum-float-conversion)
     endif()
 endif()
@@ -125,6 +132,9 @@ if(HENGE_WERROR)
     add_compile_options(-Werror)
 endif()
 add_compile_options(-fno-omit-frame-pointer)
+
+# Otherwise GCC's {0} clears only the first member of a union, which need not be its largest.
+add_compile_options($<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=unions>)
 
 # So a program that is linked with --gc-sections keeps only the functions that it can reach.
 add_compile_options(-ffunction-sections)
@@ -141,19 +151,13 @@ if(HENGE_SANITIZE STREQUAL "address")
     add_link_options(-fsanitize=address,undefined)
     # Neither sanitizer tracks initialization. With a pattern in each local variable, reading an
     # uninitialized bool or pointer fails in every run, and does not depend on what the stack held.
-    check_c_compiler_flag(-ftrivial-auto-var-init=pattern HENGE_HAS_AUTO_VAR_INIT)
-    if(HENGE_HAS_AUTO_VAR_INIT)
-        add_compile_options(-ftrivial-auto-var-init=pattern)
-    endif()
+    add_compile_options(-ftrivial-auto-var-init=pattern)
 elseif(HENGE_SANITIZE STREQUAL "thread")
     add_compile_options(-fsanitize=thread)
     add_link_options(-fsanitize=thread)
     # gcc says of every fence that TSan does not model it. Known: the fences are argued in comments,
     # and what they order is annotated where TSan must see it.
-    check_c_compiler_flag(-Wtsan HENGE_HAS_WTSAN)
-    if(HENGE_HAS_WTSAN)
-        add_compile_options(-Wno-tsan)
-    endif()
+    add_compile_options($<$<C_COMPILER_ID:GNU>:-Wno-tsan>)
 elseif(NOT HENGE_SANITIZE STREQUAL "")
     message(FATAL_ERROR "HENGE_SANITIZE is '${HENGE_SANITIZE}': empty, address or thread")
 endif()
@@ -183,15 +187,6 @@ if(HENGE_COVERAGE)
     add_link_options(--coverage)
 endif()
 
-# Hardening, in every build but those of the sanitizers, which bring stricter checks of their own.
-function(henge_harden_if_known flag)
-    string(MAKE_C_IDENTIFIER "HENGE_HAS${flag}" known)
-    check_c_compiler_flag(${flag} ${known})
-    if(${known})
-        add_compile_options(${flag})
-    endif()
-endfunction()
-
 # _FORTIFY_SOURCE needs optimisation, and a level that this libc and compiler know together.
 function(henge_harden_fortify)
     if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR CMAKE_BUILD_TYPE STREQUAL "")
@@ -211,13 +206,13 @@ function(henge_harden_fortify)
     endforeach()
 endfunction()
 
+# Hardening, in every build but those of the sanitizers, which bring stricter checks of their own.
 check_pie_supported()
 if(HENGE_SANITIZE STREQUAL "")
     henge_harden_fortify()
-    henge_harden_if_known(-fstack-protector-strong)
-    henge_harden_if_known(-fstack-clash-protection)
+    add_compile_options(-fstack-protector-strong -fstack-clash-protection)
     if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|amd64|AMD64|i.86")
-        henge_harden_if_known(-fcf-protection)
+        add_compile_options(-fcf-protection)
     endif()
     add_link_options(LINKER:-z,relro LINKER:-z,now LINKER:-z,noexecstack)
 endif()

@@ -15,9 +15,9 @@ from setuptools.command.build_ext import build_ext
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 PREREQUISITES = (
-    "Building libhenge requires a C compiler, CMake 3.22, pkg-config, and the headers of liburing, "
-    "libsodium, Concurrency Kit and xxHash. On Debian: apt install gcc cmake ninja-build pkgconf "
-    "liburing-dev libsodium-dev libck-dev libxxhash-dev")
+    "Building libhenge requires GCC 16 or Clang 22, CMake 4.4, pkg-config, and the headers of "
+    "liburing, libsodium, Concurrency Kit and xxHash. On Debian, with the compiler and CMake in "
+    "place: apt install ninja-build pkgconf liburing-dev libsodium-dev libck-dev libxxhash-dev")
 
 
 def cmake(*arguments: str) -> None:

@@ -11,9 +11,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{env, fs};
 
-const PREREQUISITES: &str = "Building libhenge requires a C compiler, CMake 3.22, pkg-config, and \
-    the headers of liburing, libsodium, Concurrency Kit and xxHash. On Debian: apt install gcc \
-    cmake ninja-build pkgconf liburing-dev libsodium-dev libck-dev libxxhash-dev\n\
+const PREREQUISITES: &str = "Building libhenge requires GCC 16 or Clang 22, CMake 4.4, \
+    pkg-config, and the headers of liburing, libsodium, Concurrency Kit and xxHash. On Debian, \
+    with the compiler and CMake in place: apt install ninja-build pkgconf liburing-dev \
+    libsodium-dev libck-dev libxxhash-dev\n\
     The feature `replica` also requires those of jansson and libcurl: apt install libjansson-dev \
     libcurl4-openssl-dev";
 

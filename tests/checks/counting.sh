@@ -9,7 +9,7 @@ cp "$top/tools/dev/test-summary" "$scratch/tree/tools/dev/"
 cd "$scratch/tree"
 unset CI
 cat >CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(planted VERSION 0.1.0 LANGUAGES C)
 include(cmake/options.cmake)
 include(cmake/tests.cmake)

@@ -120,7 +120,9 @@ for header in "$prefix"/include/henge/*.h; do
     printf '#include <%s>\n#include <%s>\nint alone;\n' "$name" "$name" >alone.c
     expect 0 "" gcc $strict -Wconversion -Wshadow -I "$prefix/include" -fsyntax-only alone.c
     if command -v g++ >/dev/null; then
-        expect 0 "" g++ -std=c++17 -Wall -Wextra -Werror -I "$prefix/include" -fsyntax-only -x c++ alone.c
+        for standard in c++17 c++23; do
+            expect 0 "" g++ -std=$standard -Wall -Wextra -Werror -I "$prefix/include" -fsyntax-only -x c++ alone.c
+        done
     fi
 done
 finish

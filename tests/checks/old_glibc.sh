@@ -14,7 +14,7 @@ while read -r function; do
     mapfile -t callers < <(grep -rlw --include='*.c' --exclude-dir={.git,build,tests,tools,bench,servers,examples} "$function" .)
     [ "${#callers[@]}" -gt 0 ] || fail "libhenge.so needs $function, which glibc 2.34 lacks"
     for caller in "${callers[@]}"; do
-        expect 0 "" gcc -std=c11 -D_GNU_SOURCE -Wall -Wextra -Werror -include "$scratch/glibc.h" -I. -Iinclude \
+        expect 0 "" gcc -std=c23 -D_GNU_SOURCE -Wall -Wextra -Werror -include "$scratch/glibc.h" -I. -Iinclude \
             -c "$caller" -o "$scratch/caller.o"
         [[ $(nm -u "$scratch/caller.o") != *" $function"* ]] || fail "$caller calls $function, which glibc 2.34 lacks"
     done

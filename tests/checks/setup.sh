@@ -68,9 +68,11 @@ expect 0 "building without the tests" env PKG_CONFIG_PATH='' PKG_CONFIG_LIBDIR="
     cmake -S "$top" -B "$scratch/build" -G Ninja
 
 rm "$scratch/bin/cmake"
-printf '#!/bin/sh\necho cmake version 3.9.6\n' >"$scratch/bin/cmake"
-chmod +x "$scratch/bin/cmake"
-expect 1 "cmake 3.22 or later" without_apt --runtime
+printf '#!/bin/sh\necho cmake version 4.3.4\n' >"$scratch/bin/cmake"
+printf '#!/bin/sh\necho "cc (Debian 9.5.0-3) 9.5.0"\n' >"$scratch/bin/old-cc"
+chmod +x "$scratch/bin/"{cmake,old-cc}
+expect 1 "cmake 4.4 or later" without_apt --runtime
+CC=old-cc expect 1 "old-cc 16 or later" without_apt --runtime
 
 expect 0 "libcriterion-dev" without_apt --list
 expect 0 "cppcheck" without_apt --list --checks

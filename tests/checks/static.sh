@@ -2,7 +2,7 @@
 # Plants a bug for clang-tidy and one for cppcheck in a copy of the tree: each must be found.
 # Tier: long.
 . "$(dirname "$0")/common.sh"
-for program in clang clang-tidy cppcheck; do
+for program in clang-22 clang-tidy-22 cppcheck; do
     if ! command -v $program >/dev/null; then
         echo "skipped: needs the program $program" >&2
         exit 77
@@ -48,13 +48,13 @@ expect 0 "clean" tools/dev/checks/static --tidy base/clock.c
 
 # Without names: all files that are there, and none that a build would have to write first.
 mkdir "$scratch/stub"
-printf '#!/bin/sh\nfor file in "$@"; do case $file in *.c) test -f "$file" || exit 1;; esac; done\n' >"$scratch/stub/clang-tidy"
-chmod +x "$scratch/stub/clang-tidy"
+printf '#!/bin/sh\nfor file in "$@"; do case $file in *.c) test -f "$file" || exit 1;; esac; done\n' >"$scratch/stub/clang-tidy-22"
+chmod +x "$scratch/stub/clang-tidy-22"
 expect 0 "clean" env PATH="$scratch/stub:$PATH" tools/dev/checks/static --tidy
 
 # A new test is checked without being registered anywhere; an exempt one is not.
 cp ring/planted.c tests/unit/test_planted.c
-printf '#!/bin/sh\nfor file in "$@"; do echo "checked $file"; done\nexit 1\n' >"$scratch/stub/clang-tidy"
+printf '#!/bin/sh\nfor file in "$@"; do echo "checked $file"; done\nexit 1\n' >"$scratch/stub/clang-tidy-22"
 expect 1 "checked tests/unit/test_planted.c" env PATH="$scratch/stub:$PATH" tools/dev/checks/static --tidy
 ! grep -qF "checked $(grep -m1 '^tests/.*[.]c$' tools/dev/checks/lint-exempt)" <<<"$said" || fail "an exempt test is checked"
 finish

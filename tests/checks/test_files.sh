@@ -6,7 +6,7 @@ cd "$scratch" || exit
 mkdir -p tests/other replication/tests
 cp -r "$top/cmake" .
 cat >CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(planted LANGUAGES C)
 set(HENGE_SANITIZE "")
 include(cmake/tests.cmake)

@@ -8,7 +8,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 export LD_LIBRARY_PATH=$library:$HENGE_BIN
 compile() {
-    g++ -std=c++17 -Wall -Wextra -Wpedantic -Wconversion -Werror -pthread -I"$root/include" -I"$root" "$@" \
+    g++ -std=c++23 -Wall -Wextra -Wpedantic -Wconversion -Werror -pthread -I"$root/include" -I"$root" "$@" \
         "$root/replication/tests/integration/server.cpp" -L"$library" -L"$HENGE_BIN" -lhenge-admin -lhenge
 }
 compile -o "$work/server"

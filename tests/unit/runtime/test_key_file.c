@@ -52,7 +52,7 @@ Test(key_file, a_key_file_that_everybody_can_read_is_refused) {
     unlink(path);
 }
 
-static const uint8_t secret[32] = "thirty-two bytes that nobody has";
+[[gnu::nonstring]] static const uint8_t secret[32] = "thirty-two bytes that nobody has";
 static unsigned blocks_with_key;
 
 static void search_for_key(const void *block, size_t bytes) {
