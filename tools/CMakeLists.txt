@@ -57,17 +57,8 @@ endif()
 # The web page. Without libmicrohttpd there is none, and all else works.
 pkg_check_modules(MICROHTTPD IMPORTED_TARGET libmicrohttpd)
 if(MICROHTTPD_FOUND)
-    set(page_folder ${CMAKE_CURRENT_SOURCE_DIR}/http/page)
-    set(page_files ${CMAKE_CURRENT_BINARY_DIR}/page_files.c)
-    add_custom_command(OUTPUT ${page_files}
-        COMMAND ${CMAKE_COMMAND} -DOUTPUT=${page_files} -DFOLDER=${page_folder}
-            -P ${CMAKE_CURRENT_SOURCE_DIR}/http/page_files.cmake
-        DEPENDS ${page_folder}/index.html ${page_folder}/page.css ${page_folder}/page.js
-            ${page_folder}/members.js ${page_folder}/load.js
-            ${CMAKE_CURRENT_SOURCE_DIR}/http/page_files.cmake VERBATIM
-        COMMENT "Writing the files of the web page")
     add_executable(henge_http http/circle.c http/clients.c http/henge_http.c http/history.c
-        ../admin/support/listen.c http/readiness.c http/routes.c ${page_files})
+        ../admin/support/listen.c http/page_files.c http/readiness.c http/routes.c)
     set_target_properties(henge_http PROPERTIES OUTPUT_NAME henge-http)
     henge_tool_settings(henge_http)
     target_link_libraries(henge_http PRIVATE control_client tools_common henge_static
