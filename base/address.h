@@ -8,7 +8,6 @@
 #define BASE_ADDRESS_H
 
 #include "henge/address.h"
-#include <stdbool.h>
 #include <string.h>
 
 /* fe80::/10 */

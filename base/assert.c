@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-_Noreturn void assert_failed(const char *expression, const char *file, int line) {
+[[noreturn]] void assert_failed(const char *expression, const char *file, int line) {
     fprintf(stderr, "henge: assertion failed: %s (%s:%d)\n", expression, file, line);
     abort();
 }

@@ -5,7 +5,7 @@
 #ifndef BASE_ASSERT_H
 #define BASE_ASSERT_H
 
-_Noreturn void assert_failed(const char *expression, const char *file, int line);
+[[noreturn]] void assert_failed(const char *expression, const char *file, int line);
 
 #define ASSERT(expression) ((expression) ? (void)0 : assert_failed(#expression, __FILE__, __LINE__))
 

@@ -12,7 +12,6 @@
 #ifndef BASE_CALLER_STRUCT_H
 #define BASE_CALLER_STRUCT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* No struct is this large, so a larger size_bytes means that the application has not set it. */
@@ -20,8 +19,8 @@ enum { CALLER_STRUCT_BYTES_MAX = 1 << 16 };
 
 /* Computes first_bytes. `last` is the last field of the first release. */
 #define CALLER_STRUCT_FIRST_BYTES(type, last)                                                      \
-    ((offsetof(type, last) + sizeof(((type *)0)->last) + _Alignof(type) - 1) / _Alignof(type) *    \
-     _Alignof(type))
+    ((offsetof(type, last) + sizeof(((type *)0)->last) + alignof(type) - 1) / alignof(type) *      \
+     alignof(type))
 
 /* True if size_bytes is plausible for some version of the struct. */
 bool caller_struct_has_size(const void *caller, size_t first_bytes);

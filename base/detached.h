@@ -8,7 +8,6 @@
 #define BASE_DETACHED_H
 
 #include <pthread.h>
-#include <stdbool.h>
 
 /* The thread blocks all signals, because they belong to the application. `attributes` may be NULL,
  * and must leave it joinable. Returns false if it cannot be started. */

@@ -32,7 +32,6 @@
 #include "base/sanitizer.h"
 #include <errno.h>
 #include <linux/membarrier.h>
-#include <stdalign.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/syscall.h>

@@ -25,9 +25,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/sanitizer.h"
-#include <stdalign.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct epoch_domain;

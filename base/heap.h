@@ -6,7 +6,6 @@
 #define BASE_HEAP_H
 
 #include "base/memory.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct heap {

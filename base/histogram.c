@@ -8,7 +8,7 @@
 
 enum { SUB_BITS = 4, SUB_COUNT = 1 << SUB_BITS };
 
-_Static_assert(HISTOGRAM_BUCKETS == (64 - SUB_BITS + 1) * SUB_COUNT, "one group per highest bit");
+static_assert(HISTOGRAM_BUCKETS == (64 - SUB_BITS + 1) * SUB_COUNT, "one group per highest bit");
 
 static size_t bucket_of(uint64_t value) {
     if (value < SUB_COUNT) {

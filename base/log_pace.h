@@ -6,7 +6,6 @@
 #ifndef BASE_LOG_PACE_H
 #define BASE_LOG_PACE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct log_pace {

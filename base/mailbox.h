@@ -6,7 +6,6 @@
 #ifndef BASE_MAILBOX_H
 #define BASE_MAILBOX_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Embedded in whatever is posted. */

@@ -7,7 +7,6 @@
 #define BASE_MAP_H
 
 #include "base/memory.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct map {

@@ -3,13 +3,13 @@
 #include "base/assert.h"
 #include "base/caller_struct.h"
 #include "base/memory_huge.h"
-#include <stdbool.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
-enum { DEFAULT_ALIGNMENT = _Alignof(max_align_t), HUGE_PAGE_BYTES = 2 << 20 };
+enum { DEFAULT_ALIGNMENT = alignof(max_align_t), HUGE_PAGE_BYTES = 2 << 20 };
 
 static void *malloc_alloc(void *context, size_t bytes, size_t alignment,
                           enum henge_memory_tag tag) {
@@ -127,7 +127,7 @@ void *memory_alloc_zeroed(struct memory *memory, size_t bytes, enum henge_memory
 void *memory_alloc_array(struct memory *memory, size_t count, size_t size,
                          enum henge_memory_tag tag) {
     size_t bytes = 0;
-    if (__builtin_mul_overflow(count, size, &bytes)) {
+    if (ckd_mul(&bytes, count, size)) {
         return NULL;
     }
     return memory_alloc_zeroed(memory, bytes, tag);

@@ -4,7 +4,6 @@
  * would outlive its arena. */
 #include "henge/jemalloc.h"
 #include <jemalloc/jemalloc.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>

@@ -3,7 +3,6 @@
 #define BASE_NETWORKS_H
 
 #include "henge/address.h"
-#include <stdbool.h>
 
 enum { NETWORKS_MAX = 8 };
 

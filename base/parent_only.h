@@ -14,7 +14,6 @@
 #ifndef BASE_PARENT_ONLY_H
 #define BASE_PARENT_ONLY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 #include <sys/types.h>

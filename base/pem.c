@@ -4,7 +4,6 @@
 #include "base/plain_text.h"
 
 #include <fnmatch.h>
-#include <stdbool.h>
 #include <string.h>
 
 #define NO_BLOCK                                                                                   \

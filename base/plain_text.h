@@ -5,7 +5,6 @@
 #ifndef BASE_PLAIN_TEXT_H
 #define BASE_PLAIN_TEXT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* A buffer of this size holds a file of `size` bytes after any conversion, a newline and a NUL. */

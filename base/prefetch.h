@@ -28,8 +28,8 @@ static inline void prefetch_bytes(const void *start, size_t bytes) {
 
 /* Prefetches the fields of a struct from `first` to `last`. */
 #define PREFETCH_FIELDS(object, first, last)                                                       \
-    prefetch_bytes((const char *)(object) + offsetof(__typeof__(*(object)), first),                \
-                   offsetof(__typeof__(*(object)), last) + sizeof((object)->last) -                \
-                       offsetof(__typeof__(*(object)), first))
+    prefetch_bytes((const char *)(object) + offsetof(typeof(*(object)), first),                    \
+                   offsetof(typeof(*(object)), last) + sizeof((object)->last) -                    \
+                       offsetof(typeof(*(object)), first))
 
 #endif

@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "base/sanitizer.h"
 #include <ck_pr.h>
-#include <stdalign.h>
 #include <string.h>
 
 /* ck 0.7 uses a store fence between the copy out of a slot and the store that frees the slot. On
@@ -28,8 +27,8 @@ struct queue {
     alignas(LINE_BYTES) uint8_t slots[];
 };
 
-_Static_assert(offsetof(struct ck_ring, p_tail) - offsetof(struct ck_ring, c_head) >= LINE_BYTES,
-               "producer and consumer use separate cache lines");
+static_assert(offsetof(struct ck_ring, p_tail) - offsetof(struct ck_ring, c_head) >= LINE_BYTES,
+              "producer and consumer use separate cache lines");
 
 struct queue *queue_create(struct memory *memory, uint32_t capacity, uint32_t element_bytes) {
     ASSERT(capacity >= CAPACITY_MIN && (capacity & (capacity - 1)) == 0);

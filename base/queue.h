@@ -9,7 +9,6 @@
 #define BASE_QUEUE_H
 
 #include "base/memory.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct queue; /* opaque */

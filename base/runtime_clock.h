@@ -9,7 +9,6 @@
 
 #include "base/clock.h"
 #include <stdatomic.h>
-#include <stdbool.h>
 
 /* A zeroed struct is the system clock. */
 struct runtime_clock {

@@ -21,7 +21,7 @@ struct shared_bytes *shared_bytes_create(struct memory *memory, size_t capacity,
     const size_t size = size_for(capacity);
     struct shared_bytes *shared = NULL;
     if (capacity >= HUGE_PAGES_BYTES_MIN && memory_is_default(memory)) {
-        shared = memory_alloc_huge(memory, size, _Alignof(struct shared_bytes), tag);
+        shared = memory_alloc_huge(memory, size, alignof(struct shared_bytes), tag);
     }
     const bool is_mapped = shared != NULL;
     if (!is_mapped) { /* malloc may have free memory even when the kernel refuses more */

@@ -15,7 +15,7 @@ struct shared_bytes {
     size_t capacity;
     struct henge_allocator allocator;
     bool is_mapped; /* it comes from memory_alloc_huge */
-    _Alignas(max_align_t) uint8_t bytes[];
+    alignas(max_align_t) uint8_t bytes[];
 };
 
 /* Returns an uninitialized buffer with one holder, or NULL if out of memory. */

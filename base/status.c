@@ -21,7 +21,7 @@ static const char *const texts[] = {
     [HENGE_GONE] = "the other member is gone",
 };
 
-_Static_assert(sizeof(texts) / sizeof(texts[0]) == HENGE_STATUS_COUNT, "a text for each status");
+static_assert(sizeof(texts) / sizeof(texts[0]) == HENGE_STATUS_COUNT, "a text for each status");
 
 const char *henge_status_text(enum henge_status status) {
     size_t index = (size_t)status;

@@ -5,7 +5,6 @@
 #define MEMBERSHIP_DEPARTURE_H
 
 #include "henge/status.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct membership;

@@ -27,7 +27,6 @@
 #include "membership/state/settings.h"
 #include "membership/state/topology_blob.h"
 #include "membership/wire/outbox.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct membership;

@@ -3,8 +3,6 @@
 #ifndef MEMBERSHIP_VOTES_H
 #define MEMBERSHIP_VOTES_H
 
-#include <stdbool.h>
-
 struct membership;
 struct record;
 

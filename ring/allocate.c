@@ -6,7 +6,7 @@
 /* Spare capacity, so that change.c can add members in place. */
 enum { SPARE_PART = 16, SPARE_POINTS = 128, SPARE_SLOTS = 4 };
 
-_Static_assert(RING_POINTS_MAX < INT32_MAX, "indexes of points are 32 bits wide");
+static_assert(RING_POINTS_MAX < INT32_MAX, "indexes of points are 32 bits wide");
 
 /* The maximum mean number of points per cell. */
 static size_t cell_points_for(size_t points_count, bool is_compact) {

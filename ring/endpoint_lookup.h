@@ -22,10 +22,10 @@ struct endpoint_entry {
     uint32_t zone; /* equal for members that advertise the same region and zone */
 };
 
-_Static_assert(sizeof(struct endpoint_entry) == sizeof(struct henge_endpoint) &&
-                   offsetof(struct endpoint_entry, address) ==
-                       offsetof(struct henge_endpoint, address),
-               "batches and henge/inline.h read an entry as an endpoint");
+static_assert(sizeof(struct endpoint_entry) == sizeof(struct henge_endpoint) &&
+                  offsetof(struct endpoint_entry, address) ==
+                      offsetof(struct henge_endpoint, address),
+              "batches and henge/inline.h read an entry as an endpoint");
 
 struct endpoint_lookup;
 struct nearby_table;

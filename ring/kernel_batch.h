@@ -172,7 +172,7 @@ static void locate_first_group(const struct endpoint_lookup *lookup, const uint6
                                size_t count, size_t replicas,
                                struct henge_endpoint *endpoints_out) {
     const struct henge_ring *ring = lookup->ring;
-    _Alignas(VECTOR_BYTES) uint32_t slots[GROUP_HASHES];
+    alignas(VECTOR_BYTES) uint32_t slots[GROUP_HASHES];
     if (ring->partitions != 0) {
         firsts_in_partitions(ring, hashes, count, slots);
     } else if (ring->is_compact) {

@@ -129,7 +129,7 @@ static enum henge_status locate_nearby(const struct endpoint_lookup *lookup, uin
 /* --- Nearby lookups in batches. kernel_batch.h has the others. --- */
 
 enum { GROUP_AHEAD = 12 }; /* the prefetch distance, in lookups */
-_Static_assert(GROUP_HASHES <= 32, "a word has one bit for each hash");
+static_assert(GROUP_HASHES <= 32, "a word has one bit for each hash");
 
 __attribute__((always_inline)) static inline void prefetch_owners(const struct henge_ring *ring,
                                                                   uint64_t hash) {

@@ -1,6 +1,7 @@
 /* ring/key_hashes.c - see key_hashes.h. */
 #include "ring/key_hashes.h"
 #include "base/hash_inline.h"
+#include <stddef.h>
 
 enum {
     SORTED_KEYS_MIN = 8, /* with fewer, the ends of the loops are mispredicted as often */
@@ -17,7 +18,7 @@ enum {
 static const uint64_t class_of_size[CLASSED_BYTES_MAX + 1] = {
     FOUR(0),    FOUR(SHORT), SHORT,      FOUR(MEDIUM), FOUR(MEDIUM),
     FOUR(LONG), FOUR(LONG),  FOUR(LONG), FOUR(LONG)};
-_Static_assert(GROUP_HASHES <= 32, "the bits suffice");
+static_assert(GROUP_HASHES <= 32, "the bits suffice");
 
 /* Hashes the keys that have a bit in `selected`. The bounds leave only one case of XXH3. */
 static inline void hash_class(const struct henge_key *keys, uint32_t selected, size_t bytes_min,
@@ -26,7 +27,7 @@ static inline void hash_class(const struct henge_key *keys, uint32_t selected, s
         const unsigned i = (unsigned)__builtin_ctz(selected);
         const size_t size = keys[i].size;
         if (size < bytes_min || size > bytes_max) {
-            __builtin_unreachable();
+            unreachable();
         }
         hashes_out[i] = XXH3_64bits(keys[i].bytes, size);
     }

@@ -59,7 +59,7 @@ AVX2 static inline __m128i ends_of(const struct henge_key *key, bool is_longest)
 }
 
 AVX2 static inline lanes sizes_of(const struct henge_key *keys) {
-    _Static_assert(sizeof(*keys) == 16 && offsetof(struct henge_key, size) == 8, "two per vector");
+    static_assert(sizeof(*keys) == 16 && offsetof(struct henge_key, size) == 8, "two per vector");
     const __m256i sizes = _mm256_unpackhi_epi64(_mm256_loadu_si256((const void *)&keys[0]),
                                                 _mm256_loadu_si256((const void *)&keys[2]));
     return (lanes)_mm256_permute4x64_epi64(sizes, _MM_SHUFFLE(3, 1, 2, 0));

@@ -35,7 +35,7 @@ enum henge_status members_measure(const struct ring_member *all, size_t count,
 }
 
 enum henge_status members_index(struct ring_members *members) {
-    _Static_assert(NO_MEMBER == 0xffff, "can be written with memset");
+    static_assert(NO_MEMBER == 0xffff, "can be written with memset");
     memset(members->index_of_slot, 0xff, members->slots_count * sizeof(*members->index_of_slot));
     for (size_t i = 0; i < members->count; i++) {
         uint16_t *index = &members->index_of_slot[members->all[i].slot];

@@ -3,7 +3,7 @@
 #include "ring/ring_internal.h"
 #include <string.h>
 
-_Static_assert(RING_TOKEN_BYTES * 8 == TOKEN_BITS, "a part has whole tokens");
+static_assert(RING_TOKEN_BYTES * 8 == TOKEN_BITS, "a part has whole tokens");
 
 /* A counting sort by slot, which leaves each member's tokens in ascending order. */
 bool ring_parts_of(struct memory *memory, const struct henge_ring *ring,

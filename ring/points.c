@@ -7,7 +7,7 @@
 
 enum { DIGIT_BITS = 8, DIGIT_VALUES = 1 << DIGIT_BITS, DIGITS = TOKEN_BITS / DIGIT_BITS };
 
-_Static_assert(DIGITS % 2 == 0, "the last pass must end in `points`");
+static_assert(DIGITS % 2 == 0, "the last pass must end in `points`");
 
 static size_t digit_of(uint64_t point, unsigned digit) {
     return (size_t)(point >> (POINT_SLOT_BITS + digit * DIGIT_BITS)) & (DIGIT_VALUES - 1);

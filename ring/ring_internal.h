@@ -77,9 +77,8 @@ enum {
     OWNER_HASH_BIT = 1   /* set in every owner's hash, so that none is 0 */
 };
 
-_Static_assert(RING_CANDIDATES == 1 << CHOICE_BITS, "a choice fits in four bits");
-_Static_assert((int)SLOT_SEARCH_POINTS != (int)HENGE_NO_SLOT,
-               "the two sentinel slot values differ");
+static_assert(RING_CANDIDATES == 1 << CHOICE_BITS, "a choice fits in four bits");
+static_assert((int)SLOT_SEARCH_POINTS != (int)HENGE_NO_SLOT, "the two sentinel slot values differ");
 
 struct ring_cell {
     /* In ascending order, with unused entries at the maximum. Biased by -2^15, because the vector
@@ -98,9 +97,9 @@ struct part_replicas {
     uint8_t second, third;
 };
 
-_Static_assert(sizeof(struct ring_cell) == RING_ALIGNMENT, "one cache line");
-_Static_assert(sizeof(struct ring_replica_line) == RING_ALIGNMENT, "one cache line");
-_Static_assert(CELL_PARTS * sizeof(struct henge_inline_part) == RING_ALIGNMENT, "one cache line");
+static_assert(sizeof(struct ring_cell) == RING_ALIGNMENT, "one cache line");
+static_assert(sizeof(struct ring_replica_line) == RING_ALIGNMENT, "one cache line");
+static_assert(CELL_PARTS * sizeof(struct henge_inline_part) == RING_ALIGNMENT, "one cache line");
 
 /* The first three owners of a hash in preference order, padded with HENGE_NO_SLOT. */
 struct first_owners {

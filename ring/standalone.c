@@ -47,7 +47,7 @@ struct henge_ring_member ring_caller_member(const struct henge_ring_member *memb
 
 const char *ring_caller_member_problem(const struct henge_ring_member *members, size_t index) {
     if (!caller_struct_has_size(members, MEMBER_FIRST_BYTES) ||
-        members->size_bytes % _Alignof(struct henge_ring_member) != 0) {
+        members->size_bytes % alignof(struct henge_ring_member) != 0) {
         return "size_bytes is not set to sizeof(struct henge_ring_member)";
     }
     const struct henge_ring_member member = ring_caller_member(members, index);

@@ -16,7 +16,7 @@
 
 enum { SALT_HALF_BYTES = TOKEN_NUMBER_AT, CHOICE_SHIFT = 24 };
 
-_Static_assert(RING_POINTS_MAX <= 1 << CHOICE_SHIFT, "the vnode number fits below the choice bits");
+static_assert(RING_POINTS_MAX <= 1 << CHOICE_SHIFT, "the vnode number fits below the choice bits");
 
 struct token_text token_text_of(const uint8_t salt[16], const char *name) {
     struct token_text text;

@@ -17,7 +17,7 @@ static inline uint32_t ring_skip_zones(const struct henge_ring *ring, uint32_t i
                                        const uint16_t *slots, uint32_t count) {
     typedef uint16_t lanes __attribute__((vector_size(16)));
     typedef uint64_t halves __attribute__((vector_size(16)));
-    _Static_assert(HENGE_ROUTE_OWNERS_MAX == 8, "one lane for each");
+    static_assert(HENGE_ROUTE_OWNERS_MAX == 8, "one lane for each");
     const lanes numbers = {0, 1, 2, 3, 4, 5, 6, 7};
     lanes zones = ~(lanes){0}; /* no zone has this number */
     for (uint16_t i = 0; i < HENGE_ROUTE_OWNERS_MAX && i < count; i++) {

@@ -7,7 +7,6 @@
 #ifndef ADMIN_COMMON_ATOMIC_FILE_H
 #define ADMIN_COMMON_ATOMIC_FILE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* False with errno. */

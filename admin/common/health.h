@@ -6,7 +6,6 @@
 #define ADMIN_COMMON_HEALTH_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The condition that henge/admin.h adds to those of the library. */

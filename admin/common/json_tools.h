@@ -7,7 +7,6 @@
 #define ADMIN_COMMON_JSON_TOOLS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,8 +2,6 @@
 #ifndef ADMIN_COMMON_REASON_H
 #define ADMIN_COMMON_REASON_H
 
-#include <stdbool.h>
-
 struct reason {
     char text[512]; /* "": no failure */
 };

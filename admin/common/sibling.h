@@ -3,7 +3,6 @@
 #define ADMIN_COMMON_SIBLING_H
 
 #include <limits.h>
-#include <stdbool.h>
 
 /* The path of a program in the directory of this one, whether it is there or not. False if that
  * directory is unknown. */

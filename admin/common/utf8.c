@@ -2,7 +2,6 @@
 #include "admin/common/utf8.h"
 #include "base/utf8_read.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

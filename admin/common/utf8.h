@@ -3,7 +3,6 @@
 #define ADMIN_COMMON_UTF8_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* A copy in which bytes that are not UTF-8 are written as "\xf6". Free it; NULL without memory. */
 char *utf8_escape_invalid(const char *text);

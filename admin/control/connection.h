@@ -4,7 +4,6 @@
 #define ADMIN_CONTROL_CONNECTION_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

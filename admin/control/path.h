@@ -11,7 +11,6 @@
 
 #include "admin/common/reason.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { CONTROL_PATH_BYTES = 108 }; /* sun_path of a Unix socket, with its NUL */

@@ -21,7 +21,6 @@
 
 #include <jansson.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-_Static_assert(sizeof(struct henge_event) <= UINT8_MAX, "the length of a run has one byte");
+static_assert(sizeof(struct henge_event) <= UINT8_MAX, "the length of a run has one byte");
 
 static void oldest_drop(struct event_history *history) {
     size_t second = 0;

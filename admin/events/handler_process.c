@@ -184,7 +184,7 @@ static struct handler_result not_started(int error) {
 
 static int supervisor_main(void *context) {
     struct run *run = context;
-    _Alignas(16) char stack[HANDLER_STACK_BYTES];
+    alignas(16) char stack[HANDLER_STACK_BYTES];
     run->supervisor = getpid();
     signals_reset();
     (void)prctl(PR_SET_CHILD_SUBREAPER, (unsigned long)run->adopts_orphans, 0UL, 0UL, 0UL);
@@ -219,7 +219,7 @@ static void words_split(char *words, char **arguments_out) {
 }
 
 void handler_process_run(const struct handler_process *process, struct handler_result *result_out) {
-    _Alignas(16) char stack[SUPERVISOR_STACK_BYTES];
+    alignas(16) char stack[SUPERVISOR_STACK_BYTES];
     char words[HANDLER_COMMAND_BYTES];
     /* A shared mapping, because Valgrind and qemu-user turn this kind of clone into a fork. */
     struct run *run =

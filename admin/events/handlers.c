@@ -100,7 +100,7 @@ static bool environment_build(struct job *job, const struct admin_options *optio
         {"HENGE_MEMBER_ROLE", json_text(member, "role", "")},
         {"HENGE_REASON", json_text(event, "reason", "")},
         {"HENGE_RING_FINGERPRINT", json_text(event, "ring_fingerprint", "")}};
-    _Static_assert(sizeof(variables) / sizeof(variables[0]) <= VARIABLES_MAX, "the array fits");
+    static_assert(sizeof(variables) / sizeof(variables[0]) <= VARIABLES_MAX, "the array fits");
     for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++) {
         char *variable;
         if (asprintf(&variable, "%s=%s", variables[i][0], variables[i][1]) < 0) {

@@ -11,9 +11,8 @@ enum { NS_PER_MS = 1000000 };
 /* ---- asking ---- */
 
 /* Only the member's numeric identifiers are kept after the call returns. */
-_Static_assert(CONTROL_FOLLOWERS_MAX + WORKER_JOBS_MAX + REMOTE_CALLS_MAX + 8 <=
-                   CONTROL_CLIENTS_MAX,
-               "waiting clients must leave control connections for health probes");
+static_assert(CONTROL_FOLLOWERS_MAX + WORKER_JOBS_MAX + REMOTE_CALLS_MAX + 8 <= CONTROL_CLIENTS_MAX,
+              "waiting clients must leave control connections for health probes");
 
 static bool member_find(const struct remote *remote, const char *name,
                         struct henge_member *member_out) {

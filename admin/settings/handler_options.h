@@ -3,7 +3,6 @@
 #ifndef ADMIN_SETTINGS_HANDLER_OPTIONS_H
 #define ADMIN_SETTINGS_HANDLER_OPTIONS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -9,7 +9,6 @@
 #include <henge/address.h>
 #include <henge/config.h>
 #include <henge/runtime.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -9,7 +9,6 @@
 #include <henge/henge.h>
 #include <jansson.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct background_join {

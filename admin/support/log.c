@@ -31,7 +31,7 @@ static struct {
     bool is_socket;
 } sink = {.fd = STDERR_FILENO};
 
-static _Thread_local const struct henge_log *bound;
+static thread_local const struct henge_log *bound;
 
 static const char *const level_words[] = {"error", "warn", "info", "debug"};
 

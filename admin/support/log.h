@@ -8,7 +8,6 @@
 
 #include <henge/runtime.h>
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Sends this thread's messages to an application's sink, or to standard error if `log` is NULL, and
  * returns the previous choice. A thread that starts another one passes admin_log_bound on to it. */

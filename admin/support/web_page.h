@@ -8,7 +8,6 @@
 #include "admin/common/reason.h"
 #include "admin/support/listen.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

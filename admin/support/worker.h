@@ -14,7 +14,6 @@
 #include <henge/henge.h>
 #include <jansson.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { WORKER_JOBS_MAX = 32 };

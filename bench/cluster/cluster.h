@@ -36,7 +36,6 @@
 #include "henge/henge.h"
 #include "bench/common/daemons.h"
 #include <pthread.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,8 +6,6 @@
 #ifndef BENCH_CLUSTER_SATURATION_H
 #define BENCH_CLUSTER_SATURATION_H
 
-#include <stdbool.h>
-
 /* False if the kernel keeps no scheduler statistics. */
 bool saturation_is_measurable(void);
 /* Returns true if, since the previous call, a thread of this machine's nodes was hardly ever idle

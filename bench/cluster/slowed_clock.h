@@ -16,7 +16,6 @@
 
 #include "base/clock.h"
 #include "henge/runtime.h"
-#include <stdbool.h>
 
 /* Bounds the queueing delay of a packet, so it must be well below any probe timeout. A shorter lead
  * would leave CPUs idle while the runtimes wait for each other. */

@@ -7,7 +7,6 @@
 #ifndef BENCH_CLUSTER_SUSPENSION_H
 #define BENCH_CLUSTER_SUSPENSION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Starts the monitor, which runs until the process exits. False, with the reason on stderr. */

@@ -7,7 +7,6 @@
 #define BENCH_COMMON_DAEMONS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

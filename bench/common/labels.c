@@ -1,6 +1,5 @@
 /* bench/common/labels.c - see labels.h. */
 #include "bench/common/labels.h"
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

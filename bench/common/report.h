@@ -8,7 +8,6 @@
 #include "bench/common/labels.h"
 #include "bench/common/report_row.h"
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

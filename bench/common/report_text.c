@@ -3,7 +3,6 @@
 #include "bench/common/columns.h"
 #include "bench/common/quantity.h"
 #include <math.h>
-#include <stdbool.h>
 #include <string.h>
 
 static json_t *comparison_of(const struct report_row *row, const char *reference) {

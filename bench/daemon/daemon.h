@@ -3,7 +3,6 @@
 #ifndef BENCH_DAEMON_DAEMON_H
 #define BENCH_DAEMON_DAEMON_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

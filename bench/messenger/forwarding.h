@@ -23,7 +23,7 @@ struct payload {
 
 /* Written by one thread of a member, and read by the parent. */
 struct tally {
-    _Alignas(64) _Atomic uint64_t completed;
+    alignas(64) _Atomic uint64_t completed;
     _Atomic uint64_t calls;
     uint64_t timed; /* the last LATENCIES_MAX of these are kept */
     uint32_t latencies_ns[LATENCIES_MAX];
@@ -47,7 +47,7 @@ struct board {
 };
 
 struct worker {
-    _Alignas(64) pthread_t thread;
+    alignas(64) pthread_t thread;
     struct board *board;
     struct tally *tally;
     struct henge_node *node;
@@ -76,12 +76,12 @@ extern const struct channel_calls socket_calls, messenger_calls;
 enum { SLEEP_MS_MAX = 1000 };
 
 /* Takes part in every run, until the parent exits. */
-_Noreturn void member_run(struct board *board, uint32_t member);
+[[noreturn]] void member_run(struct board *board, uint32_t member);
 void worker_watch(const struct worker *worker, int descriptor, void *data);
 void worker_replied(struct worker *worker, const struct payload *payload);
 /* Ends the process if the condition is false, unless the run is ending. */
 void worker_require(const struct worker *worker, bool holds, const char *what);
-_Noreturn void fail(const char *what);
+[[noreturn]] void fail(const char *what);
 
 static inline void require(bool holds, const char *what) {
     if (!holds) {

@@ -7,14 +7,14 @@
 #include <sys/socket.h>
 #include <time.h>
 
-static _Thread_local uint64_t calls;
+static thread_local uint64_t calls;
 
 uint64_t calls_made(void) {
     return calls;
 }
 
 #define COUNTED(type, name, is_system_call, parameters, arguments)                                 \
-    __typeof__(name) __real_##name, __wrap_##name;                                                 \
+    typeof(name) __real_##name, __wrap_##name;                                                     \
     type __wrap_##name parameters {                                                                \
         calls += (is_system_call);                                                                 \
         return __real_##name arguments;                                                            \

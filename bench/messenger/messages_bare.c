@@ -27,7 +27,7 @@ struct header {
     uint32_t type;
     uint64_t id;
 };
-_Static_assert(sizeof(struct header) == 16, "as on the wire");
+static_assert(sizeof(struct header) == 16, "as on the wire");
 
 enum {
     SINGLE_BYTES = 16384,

@@ -67,7 +67,7 @@ bool member_open(struct member *member, const char *const settings[][2]) {
 
 bool member_announce(const struct member *member, int ready) {
     char address[MESSAGE_ADDRESS_BYTES] = "";
-    _Static_assert((int)MESSAGE_ADDRESS_BYTES >= (int)HENGE_ADDRESS_TEXT_BYTES, "it fits");
+    static_assert((int)MESSAGE_ADDRESS_BYTES >= (int)HENGE_ADDRESS_TEXT_BYTES, "it fits");
     const struct henge_address own = henge_node_address(member->node);
     henge_address_format(&own, address);
     return write(ready, address, sizeof(address)) == sizeof(address);

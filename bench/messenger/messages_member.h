@@ -3,7 +3,6 @@
 #define BENCH_MESSENGER_MESSAGES_MEMBER_H
 
 #include "henge/messenger.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { MEMBER_WAIT_MS = 1000 };

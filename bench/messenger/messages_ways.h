@@ -10,7 +10,6 @@
 #define BENCH_MESSENGER_MESSAGES_WAYS_H
 
 #include "bench/common/report.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -19,7 +19,7 @@ enum {
     BUFFER_BYTES = 1600, /* a packet of 1500 must fit, as in any transport */
     SENDS_MAX = 2 * NET_PINGS
 };
-_Static_assert(HEADROOM + NET_PACKET_MAX <= BUFFER_BYTES, "a packet fits");
+static_assert(HEADROOM + NET_PACKET_MAX <= BUFFER_BYTES, "a packet fits");
 
 #define IS_SEND (UINT64_C(1) << 32) /* of user_data: the send's number, else the socket's */
 

@@ -9,7 +9,6 @@
 
 #include "io/crypto/seal.h"
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -22,7 +22,6 @@
 #include <ck_ring.h>
 #include <pthread.h>
 #include <sched.h>
-#include <stdalign.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

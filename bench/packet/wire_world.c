@@ -14,7 +14,7 @@ enum {
 
 static struct record_fields fields_of(uint32_t number, char name[16]) {
     static const char choices[] = "55555555555555555555555555555555555555555555555555";
-    _Static_assert(sizeof(choices) > CHOICES_BYTES, "as many as are said");
+    static_assert(sizeof(choices) > CHOICES_BYTES, "as many as are said");
     return (struct record_fields){
         .name = name,
         .name_bytes = (uint8_t)snprintf(name, 16, "node-%u", number),

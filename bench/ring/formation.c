@@ -36,7 +36,7 @@ enum {
     ROWS = ZONE_COUNTS * WAYS * 2
 };
 
-static _Noreturn void die(const char *what) {
+[[noreturn]] static void die(const char *what) {
     fprintf(stderr, "henge bench formation: %s\n", what);
     exit(1); /* NOLINT(concurrency-mt-unsafe): there is one thread */
 }

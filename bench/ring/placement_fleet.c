@@ -9,7 +9,7 @@ enum { VNODES = 100, EPOCH = 1000000 };
 
 static char zone_names[FLEET_ZONES_MAX][16];
 
-_Noreturn void fleet_fail(const char *what) {
+[[noreturn]] void fleet_fail(const char *what) {
     fprintf(stderr, "henge bench placement: %s\n", what);
     exit(1); /* NOLINT(concurrency-mt-unsafe): there is one thread */
 }

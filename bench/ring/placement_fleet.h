@@ -29,7 +29,7 @@ struct fleet {
     double planning_ms;
 };
 
-_Noreturn void fleet_fail(const char *what);
+[[noreturn]] void fleet_fail(const char *what);
 void *fleet_allocate(size_t count, size_t size); /* zeroed; release it with free */
 
 /* Creates a cluster of members with weight 1. Release it with free. */

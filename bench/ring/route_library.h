@@ -8,21 +8,21 @@
 
 struct route_library {
     struct henge_follower *follower;
-    __typeof__(henge_follower_create) *follower_create;
-    __typeof__(henge_follower_destroy) *follower_destroy;
-    __typeof__(henge_follower_refresh) *follower_refresh;
-    __typeof__(henge_follower_view) *follower_view;
-    __typeof__(henge_ring_hash) *ring_hash;
-    __typeof__(henge_view_endpoint) *view_endpoint;
-    __typeof__(henge_view_locate) *view_locate;
-    __typeof__(henge_view_locate_many) *view_locate_many;
-    __typeof__(henge_view_route) *view_route;
-    __typeof__(henge_view_route_many) *view_route_many;
-    __typeof__(henge_view_locate_all) *view_locate_all;
-    __typeof__(henge_view_locate_all_many) *view_locate_all_many;
+    typeof(henge_follower_create) *follower_create;
+    typeof(henge_follower_destroy) *follower_destroy;
+    typeof(henge_follower_refresh) *follower_refresh;
+    typeof(henge_follower_view) *follower_view;
+    typeof(henge_ring_hash) *ring_hash;
+    typeof(henge_view_endpoint) *view_endpoint;
+    typeof(henge_view_locate) *view_locate;
+    typeof(henge_view_locate_many) *view_locate_many;
+    typeof(henge_view_route) *view_route;
+    typeof(henge_view_route_many) *view_route_many;
+    typeof(henge_view_locate_all) *view_locate_all;
+    typeof(henge_view_locate_all_many) *view_locate_all_many;
     /* NULL in 0.7.0. */
-    __typeof__(henge_view_locate_keys) *view_locate_keys;
-    __typeof__(henge_view_locate_all_keys) *view_locate_all_keys;
+    typeof(henge_view_locate_keys) *view_locate_keys;
+    typeof(henge_view_locate_all_keys) *view_locate_all_keys;
 };
 
 /* Loads the library at `path`, and gives its follower the reader's view. Prints the reason and

@@ -138,7 +138,7 @@ static void take_back(struct epoch_entry *entry) {
     ((struct table *)(void *)entry)->is_free = true;
 }
 
-_Static_assert(offsetof(struct table, entry) == 0, "an entry is its table");
+static_assert(offsetof(struct table, entry) == 0, "an entry is its table");
 
 /* Brings a table up to date, which may be new. */
 static bool renew(struct table *table) {

@@ -4,11 +4,10 @@
 
 #include "henge/status.h"
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-__attribute__((format(printf, 1, 2))) static inline _Noreturn void fail(const char *format, ...) {
+[[noreturn, gnu::format(printf, 1, 2)]] static inline void fail(const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
     fputs("bench_transfers: ", stderr);

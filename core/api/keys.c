@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-_Static_assert((int)HENGE_KEYS_MAX == (int)SEAL_KEYS_MAX, "all keys can be listed");
+static_assert((int)HENGE_KEYS_MAX == (int)SEAL_KEYS_MAX, "all keys can be listed");
 
 uint64_t henge_key_fingerprint(const uint8_t key[32]) {
     struct seal_keyring keyring;

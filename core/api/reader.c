@@ -30,11 +30,11 @@ static struct henge_reader *reader_take(struct henge_runtime *runtime) {
     return NULL;
 }
 
-_Static_assert(offsetof(struct epoch_reader, announced) ==
-                       offsetof(struct henge_inline_section, epoch) &&
-                   offsetof(struct epoch_reader, root) ==
-                       offsetof(struct henge_inline_section, view),
-               "henge/inline.h writes them there");
+static_assert(offsetof(struct epoch_reader, announced) ==
+                      offsetof(struct henge_inline_section, epoch) &&
+                  offsetof(struct epoch_reader, root) ==
+                      offsetof(struct henge_inline_section, view),
+              "henge/inline.h writes them there");
 
 /* Sets up the fields for henge/inline.h. With layout 0, the inline code calls henge_reader_begin,
  * which issues the fence. */

@@ -10,7 +10,6 @@
 
 #include "base/log.h"
 #include "henge/config.h"
-#include <stdbool.h>
 
 /* Returns false, with a reason, if the node is configured to take part in a managed topology and
  * this build cannot. Logs a warning for each setting that has no effect in this build. */

@@ -6,7 +6,7 @@
 
 /* Aligned, so that no vector of hashes straddles two cache lines. */
 struct group_hashes {
-    _Alignas(32) uint64_t all[GROUP_HASHES];
+    alignas(32) uint64_t all[GROUP_HASHES];
 };
 
 static size_t group_size(size_t remaining) {

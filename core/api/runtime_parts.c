@@ -46,7 +46,7 @@ struct henge_runtime *runtime_allocate(const struct henge_config *config,
     struct memory first;
     memory_init(&first, options != NULL ? options->allocator : NULL);
     struct henge_runtime *runtime = memory_alloc_aligned(
-        &first, sizeof(*runtime), _Alignof(struct henge_runtime), HENGE_MEMORY_CORE);
+        &first, sizeof(*runtime), alignof(struct henge_runtime), HENGE_MEMORY_CORE);
     if (runtime == NULL) {
         return NULL;
     }
@@ -116,7 +116,7 @@ static enum henge_status commons_create(struct henge_runtime *runtime) {
     runtime->nodes = memory_alloc_array(memory, runtime->sizes.nodes, sizeof(*runtime->nodes),
                                         HENGE_MEMORY_CORE);
     runtime->readers = memory_alloc_aligned(memory, readers * sizeof(*runtime->readers),
-                                            _Alignof(struct henge_reader), HENGE_MEMORY_CORE);
+                                            alignof(struct henge_reader), HENGE_MEMORY_CORE);
     runtime->epochs = epoch_domain_create(memory, readers);
     if (runtime->nodes == NULL || runtime->readers == NULL || runtime->epochs == NULL ||
         !runtime_tables_create(runtime)) {

@@ -4,7 +4,6 @@
 #define CORE_API_RUNTIME_TABLES_H
 
 #include "henge/runtime.h"
-#include <stdbool.h>
 
 /* Returns false if out of memory. Call runtime_tables_destroy either way. */
 bool runtime_tables_create(struct henge_runtime *runtime);

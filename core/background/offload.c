@@ -17,7 +17,7 @@ enum {
     CLOSED = 4, /* set by the owner */
 };
 
-_Thread_local bool is_unhooked_thread;
+thread_local bool is_unhooked_thread;
 
 static bool has_threads(struct offload_owner owner) {
     return owner.runtime != NULL && !runtime_has_loop(owner.runtime);

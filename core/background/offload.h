@@ -58,6 +58,6 @@ bool offload_thread_create(const struct henge_runtime *runtime, pthread_t *threa
                            void *(*run)(void *argument), void *argument);
 
 /* Set by the threads that run no thread hooks. */
-extern _Thread_local bool is_unhooked_thread;
+extern thread_local bool is_unhooked_thread;
 
 #endif

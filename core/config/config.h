@@ -4,7 +4,6 @@
 #define CORE_CONFIG_CONFIG_H
 
 #include "henge/config.h"
-#include <stdbool.h>
 
 /* Copies an application's config, which has passed henge_config_validate. The application may have
  * been built with a smaller or larger struct (base/caller_struct.h). Settings that its struct lacks

@@ -1,6 +1,7 @@
 /* core/config/duration.c - parses durations such as "250ms", "1.5 s" and "1m30s". The arithmetic is
  * exact: no floating point is used. See henge/config.h. */
 #include "henge/config.h"
+#include <stdckdint.h>
 #include <string.h>
 #include <strings.h>
 
@@ -25,9 +26,9 @@ static bool take_decimal(const char **text, struct decimal *decimal) {
             is_fraction = true;
             continue;
         }
-        if (__builtin_mul_overflow(decimal->digits, 10, &decimal->digits) ||
-            __builtin_add_overflow(decimal->digits, (uint64_t)(*at - '0'), &decimal->digits) ||
-            (is_fraction && __builtin_mul_overflow(decimal->scale, 10, &decimal->scale))) {
+        if (ckd_mul(&decimal->digits, decimal->digits, 10) ||
+            ckd_add(&decimal->digits, decimal->digits, (uint64_t)(*at - '0')) ||
+            (is_fraction && ckd_mul(&decimal->scale, decimal->scale, 10))) {
             return false;
         }
     }
@@ -68,10 +69,9 @@ enum henge_status henge_duration_parse(const char *text, uint64_t *ms_out) {
         }
         /* Units must decrease, so that a typo such as "1m30m" is not silently summed. */
         const uint64_t unit = take_unit(&text);
-        if (unit == 0 || unit >= previous_unit ||
-            __builtin_mul_overflow(number.digits, unit, &scaled_ms) ||
+        if (unit == 0 || unit >= previous_unit || ckd_mul(&scaled_ms, number.digits, unit) ||
             scaled_ms % number.scale != 0 ||
-            __builtin_add_overflow(total_ms, scaled_ms / number.scale, &total_ms)) {
+            ckd_add(&total_ms, total_ms, scaled_ms / number.scale)) {
             return HENGE_INVALID;
         }
         previous_unit = unit;

@@ -8,7 +8,6 @@
 
 #include "henge/address.h"
 #include "henge/config.h"
-#include <stdbool.h>
 
 struct host_port {
     char host[HENGE_ENDPOINT_BYTES]; /* an IPv6 address is in brackets */

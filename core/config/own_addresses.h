@@ -4,7 +4,6 @@
 #define CORE_CONFIG_OWN_ADDRESSES_H
 
 #include "henge/config.h"
-#include <stdbool.h>
 
 struct own_addresses {
     struct henge_address bind;

@@ -3,8 +3,6 @@
 #ifndef CORE_CONFIG_SEED_LIST_H
 #define CORE_CONFIG_SEED_LIST_H
 
-#include <stdbool.h>
-
 struct seed_list {
     char *rest;
     bool follows_semicolon; /* a blank and a semicolon have been passed */

@@ -34,7 +34,6 @@
 
 #include "henge/address.h"
 #include "henge/config.h"
-#include <stdbool.h>
 
 /* ---- error reports: one reason per line, truncated to the caller's buffer ---- */
 

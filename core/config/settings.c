@@ -379,11 +379,11 @@ static const struct setting settings[] = {
 
 enum { SETTINGS_COUNT = sizeof(settings) / sizeof(settings[0]) };
 
-_Static_assert(sizeof(enum henge_preset) == sizeof(uint32_t), "choices are 32-bit fields");
-_Static_assert(sizeof(enum henge_transport) == sizeof(uint32_t), "choices are 32-bit fields");
-_Static_assert(sizeof(enum henge_profile) == sizeof(uint32_t), "choices are 32-bit fields");
-_Static_assert(sizeof(enum henge_ring_policy) == sizeof(uint32_t), "choices are 32-bit fields");
-_Static_assert(sizeof(enum henge_placement) == sizeof(uint32_t), "choices are 32-bit fields");
+static_assert(sizeof(enum henge_preset) == sizeof(uint32_t), "choices are 32-bit fields");
+static_assert(sizeof(enum henge_transport) == sizeof(uint32_t), "choices are 32-bit fields");
+static_assert(sizeof(enum henge_profile) == sizeof(uint32_t), "choices are 32-bit fields");
+static_assert(sizeof(enum henge_ring_policy) == sizeof(uint32_t), "choices are 32-bit fields");
+static_assert(sizeof(enum henge_placement) == sizeof(uint32_t), "choices are 32-bit fields");
 
 const struct setting *setting_at(size_t index) {
     return index < SETTINGS_COUNT ? &settings[index] : NULL;

@@ -3,7 +3,7 @@
 #include "core/config/setting.h"
 #include <string.h>
 
-_Static_assert(CONFIG_KEY_BYTES - 1 <= EDIT_DISTANCE_BYTES_MAX, "every key can be compared");
+static_assert(CONFIG_KEY_BYTES - 1 <= EDIT_DISTANCE_BYTES_MAX, "every key can be compared");
 
 enum { UNLIKE = 1000, PART_BYTES_MIN = 4 };
 

@@ -7,7 +7,6 @@
 #define CORE_DIAGNOSTICS_ADDRESS_WATCH_H
 
 #include "henge/address.h"
-#include <stdbool.h>
 
 /* Zeroed, it watches nothing. */
 struct address_watch {

@@ -14,8 +14,8 @@ struct durations {
 
 static inline void durations_add(struct durations *durations, uint64_t duration_ns) {
     static const uint64_t bounds_us[] = {HENGE_DURATION_BOUNDS_US};
-    _Static_assert(sizeof(bounds_us) / sizeof(bounds_us[0]) == HENGE_DURATION_BUCKETS - 1,
-                   "the last bucket has no bound");
+    static_assert(sizeof(bounds_us) / sizeof(bounds_us[0]) == HENGE_DURATION_BUCKETS - 1,
+                  "the last bucket has no bound");
     uint64_t bucket = 0; /* comparing with all bounds avoids branch mispredictions */
     for (uint32_t i = 0; i < HENGE_DURATION_BUCKETS - 1; i++) {
         bucket += duration_ns > bounds_us[i] * NS_PER_US;

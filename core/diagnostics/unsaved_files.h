@@ -7,7 +7,6 @@
 #define CORE_DIAGNOSTICS_UNSAVED_FILES_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 /* All accesses are relaxed, because the error is only a hint for the operator. */
 struct unsaved_files {

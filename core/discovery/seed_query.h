@@ -3,7 +3,6 @@
 #ifndef CORE_DISCOVERY_SEED_QUERY_H
 #define CORE_DISCOVERY_SEED_QUERY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { SEED_PROBLEM_BYTES = 256 };

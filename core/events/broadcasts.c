@@ -6,7 +6,7 @@
 #include "membership/wire/wire.h"
 #include <string.h>
 
-_Static_assert((int)BROADCAST_BYTES_MAX == (int)HENGE_BROADCAST_BYTES_MAX, "one limit");
+static_assert((int)BROADCAST_BYTES_MAX == (int)HENGE_BROADCAST_BYTES_MAX, "one limit");
 
 void broadcast_subscriber_add(struct henge_node *node, struct broadcast_subscriber *subscriber) {
     subscriber->next = node->broadcast_subscribers;

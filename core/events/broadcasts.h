@@ -15,7 +15,7 @@
 struct broadcast_message;
 
 struct broadcast_item {
-    _Alignas(8) uint8_t payload[HENGE_BROADCAST_BYTES_MAX];
+    alignas(8) uint8_t payload[HENGE_BROADCAST_BYTES_MAX];
     uint32_t payload_bytes;
     uint32_t slot; /* the sender's slot in views */
 };

@@ -6,7 +6,7 @@
 #define STALL_MIN_NS (2 * NS_PER_S) /* a topology is polled only once per second */
 enum { SLOW_SYNCS_MIN = 3, SLOW_SYNCS_PER_STALL = 6 };
 
-_Static_assert(sizeof(struct henge_watchdog) <= EVIDENCE_LINE_BYTES, "one block per watchdog");
+static_assert(sizeof(struct henge_watchdog) <= EVIDENCE_LINE_BYTES, "one block per watchdog");
 
 void evidence_init(struct evidence *evidence, const struct runtime_clock *clock,
                    const struct henge_config *config) {

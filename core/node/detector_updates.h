@@ -8,7 +8,6 @@
 #define CORE_NODE_DETECTOR_UPDATES_H
 
 #include "base/memory.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { DETECTOR_UPDATES_LISTED = 128 };

@@ -8,8 +8,8 @@
 #include "membership/state/record_marks.h"
 #include <string.h>
 
-_Static_assert(sizeof(struct henge_event) == 168,
-               "applications allocate this struct, so its size is part of the ABI");
+static_assert(sizeof(struct henge_event) == 168,
+              "applications allocate this struct, so its size is part of the ABI");
 
 enum {
     EVENTS_KEPT = 1, /* the idle capacity */

@@ -1,7 +1,6 @@
 /* core/node/own_record.c - see own_record.h. */
 #include "core/node/own_record.h"
 #include "membership/state/record.h"
-#include <stdbool.h>
 #include <string.h>
 
 /* The numbers are those of henge_version_text, and the features are all that there are. */

@@ -93,7 +93,7 @@ struct role_message {
     } as;
 };
 
-_Static_assert(sizeof(struct role_message) == 64, "a role message is one cache line");
+static_assert(sizeof(struct role_message) == 64, "a role message is one cache line");
 
 /* The capacity of the queues between gossip and detector. The messages carry state, so they are
  * simply offered again if the queue is full. */

@@ -12,7 +12,6 @@
 #include "henge/health.h"
 #include "henge/node.h"
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct broadcast_subscriber;

@@ -17,7 +17,6 @@
 #include "henge/reader.h"
 #include "io/transport/transport.h"
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { INBOXES_MAX = 192, INBOX_OWNER_STRIDE = 256, HELLO_BYTES_MAX = 128 };

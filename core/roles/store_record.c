@@ -21,7 +21,7 @@ static uint64_t common_arrived(const struct henge_node *node) {
 }
 
 static void write_arrived(const struct henge_node *node, char text_out[ARRIVED_BYTES]) {
-    _Static_assert(sizeof(STORE_STALLED_VALUE) == ARRIVED_BYTES, "the pair has a fixed size");
+    static_assert(sizeof(STORE_STALLED_VALUE) == ARRIVED_BYTES, "the pair has a fixed size");
     (void)snprintf(text_out, ARRIVED_BYTES, "%016" PRIx64, common_arrived(node));
     for (const struct store_link *link = node->store_links; link != NULL; link = link->next) {
         if (link->watch.is_stalled) {

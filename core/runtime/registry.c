@@ -273,7 +273,7 @@ void registry_forget(struct henge_runtime *runtime) {
     pthread_mutex_unlock(&lock);
 }
 
-_Noreturn void fatal_misuse(const char *format, ...) {
+[[noreturn]] void fatal_misuse(const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
     fputs("henge: ", stderr);

@@ -46,6 +46,6 @@ void registry_forget_node(struct henge_node *node);
 void registry_forget(struct henge_runtime *runtime);
 
 /* Prints a message and aborts. For API misuse that cannot be reported with a status. */
-_Noreturn void fatal_misuse(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[noreturn]] void fatal_misuse(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 #endif

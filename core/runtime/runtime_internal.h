@@ -56,8 +56,8 @@ enum { READER_NAME_BYTES = 32, APPLICATION_HINTS_MAX = 32 };
 
 /* One registered application reader, aligned so that it shares no cache line. */
 struct henge_reader {
-    _Alignas(64) struct henge_inline_reader header; /* applications also read and write this */
-    _Atomic(struct epoch_reader *) epoch;           /* relaxed: it lasts as long as the runtime */
+    alignas(64) struct henge_inline_reader header; /* applications also read and write this */
+    _Atomic(struct epoch_reader *) epoch;          /* relaxed: it lasts as long as the runtime */
     struct gossip_node *gossip;
     _Atomic(struct henge_node *) node;
     _Atomic uint32_t in_use;

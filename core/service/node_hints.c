@@ -69,8 +69,8 @@ static uint32_t drain(_Atomic uint64_t *mailbox, uint32_t capacity, uint64_t *na
 }
 
 bool node_hints_deliver(struct henge_node *node, enum hint_source source, uint64_t now_ns) {
-    _Static_assert((int)NODE_HINTS_MAX <= (int)APPLICATION_HINTS_MAX,
-                   "any mailbox fits in name_hashes");
+    static_assert((int)NODE_HINTS_MAX <= (int)APPLICATION_HINTS_MAX,
+                  "any mailbox fits in name_hashes");
     uint64_t name_hashes[APPLICATION_HINTS_MAX];
     struct detector *detector = node->detector->detector;
     const bool is_service = source == HINT_FROM_SERVICE;

@@ -21,7 +21,6 @@
 #include "henge/ring.h"
 #include "henge/status.h"
 #include "membership/state/former_peer.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

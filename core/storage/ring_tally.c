@@ -7,7 +7,7 @@
 
 enum { PUBLISHED = 0, SAVED, COUNTS };
 
-_Static_assert(sizeof(uintptr_t) >= 8, "a thread's argument holds a descriptor and a count");
+static_assert(sizeof(uintptr_t) >= 8, "a thread's argument holds a descriptor and a count");
 
 static bool put(int fd, int which, uint32_t count) {
     const uint32_t bytes = htole32(count);

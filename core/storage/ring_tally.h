@@ -8,7 +8,6 @@
 #ifndef CORE_STORAGE_RING_TALLY_H
 #define CORE_STORAGE_RING_TALLY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Opens or creates the file, and restarts it at one ring published and none saved. Returns its

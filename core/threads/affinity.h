@@ -20,7 +20,6 @@
 #include "base/clock.h"
 #include "core/threads/starvation.h"
 #include <sched.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define CPU_LOAD_INTERVAL_NS (50 * NS_PER_MS)

@@ -13,8 +13,8 @@
  * POLL_INTERVAL_NS. */
 enum { DESCRIPTORS_MAX = 64 };
 
-static _Thread_local struct app_loop *mine; /* started by this thread, and not stopped */
-static _Thread_local void (*background_observer)(bool begins);
+static thread_local struct app_loop *mine; /* started by this thread, and not stopped */
+static thread_local void (*background_observer)(bool begins);
 
 void app_loop_init(struct app_loop *loop) {
     atomic_init(&loop->descriptor, -1);

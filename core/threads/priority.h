@@ -12,7 +12,6 @@
 #define CORE_THREADS_PRIORITY_H
 
 #include "base/clock.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The shortest slice that Linux accepts. A probe takes a tenth of it. */

@@ -8,7 +8,6 @@
 #define CORE_THREADS_STARVATION_H
 
 #include "base/clock.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A thread is starved if, between two checks, it has waited this long for a CPU, and this many

@@ -18,13 +18,12 @@
 
 #include "core/node/counters.h"
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct transport;
 
 struct waker {
-    _Alignas(64) _Atomic uint32_t state;
+    alignas(64) _Atomic uint32_t state;
     struct transport *transport; /* NULL: futex */
     counter wakes;               /* racy between producers: a statistic */
 };

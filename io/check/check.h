@@ -39,7 +39,7 @@ extern const struct check_case check_endpoints[];
 #define CASE_ROW(name)                                                                             \
     { #name, name }
 
-_Noreturn void check_fail(void *check, const char *problem);
+[[noreturn]] void check_fail(void *check, const char *problem);
 struct world *check_begin(struct check *check, const struct transport_settings *settings);
 void check_end(struct check *check);
 /* Starts a thread alongside the test case. `run` receives the check, and must return by itself. */

@@ -2,7 +2,6 @@
 #ifndef IO_CRYPTO_AEAD_RECORD_H
 #define IO_CRYPTO_AEAD_RECORD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -21,7 +21,7 @@
     X(cipher_decrypt)                                                                              \
     X(cipher_gettag)                                                                               \
     X(cipher_checktag)
-#define POINTER(name) __typeof__(gcry_##name) *name;
+#define POINTER(name) typeof(gcry_##name) *name;
 #define FIND(name) has_all &= find(library, "gcry_" #name, &gcry.name);
 
 static struct { FUNCTIONS(POINTER) } gcry;

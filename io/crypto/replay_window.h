@@ -19,7 +19,6 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { REPLAY_GAPS = 32 };

@@ -25,12 +25,12 @@ enum {
     KEY_BYTES = 32
 };
 
-_Static_assert(OFFSET_COUNTER + 8 == SEAL_HEADER_BYTES, "the header has no padding");
-_Static_assert(SEAL_HEADER_BYTES - OFFSET_NONCE == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES,
-               "the rest of the header fills the nonce");
-_Static_assert(SEAL_TAG_BYTES == crypto_aead_xchacha20poly1305_ietf_ABYTES, "tag bytes");
-_Static_assert(KEY_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "key bytes");
-_Static_assert(SEAL_TAG_BYTES == sizeof(struct hash128), "the insecure tag has the same size");
+static_assert(OFFSET_COUNTER + 8 == SEAL_HEADER_BYTES, "the header has no padding");
+static_assert(SEAL_HEADER_BYTES - OFFSET_NONCE == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES,
+              "the rest of the header fills the nonce");
+static_assert(SEAL_TAG_BYTES == crypto_aead_xchacha20poly1305_ietf_ABYTES, "tag bytes");
+static_assert(KEY_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "key bytes");
+static_assert(SEAL_TAG_BYTES == sizeof(struct hash128), "the insecure tag has the same size");
 
 /* Domain separation: each key derivation includes its purpose, so a value derived for one use is
  * useless for another. */
@@ -165,7 +165,7 @@ struct seal_run seal_run_draw(bool is_private) {
 }
 
 uint64_t seal_run_towards(const struct seal_run *run, const struct henge_address *address) {
-    _Static_assert(sizeof(run->secret) == crypto_shorthash_KEYBYTES, "SipHash key size");
+    static_assert(sizeof(run->secret) == crypto_shorthash_KEYBYTES, "SipHash key size");
     uint8_t hash[crypto_shorthash_BYTES];
     if (run->is_private) {
         (void)crypto_shorthash(hash, (const uint8_t *)address, sizeof(*address), run->secret);

@@ -32,7 +32,6 @@
 
 #include "henge/address.h"
 #include "henge/config.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,10 +7,10 @@
 /* Inputs of seal_session_mix, padded with zeros. */
 static const uint8_t aes_gcm_label[32] = "henge aes-256-gcm", rekey_label[32] = "henge rekey";
 
-_Static_assert(SEAL_PUBLIC_KEY_BYTES == crypto_kx_PUBLICKEYBYTES, "public key bytes");
-_Static_assert(SEAL_RECORD_TAG_BYTES == crypto_aead_chacha20poly1305_ietf_ABYTES, "tag bytes");
-_Static_assert(crypto_kx_SESSIONKEYBYTES == crypto_aead_chacha20poly1305_ietf_KEYBYTES,
-               "session keys are cipher keys");
+static_assert(SEAL_PUBLIC_KEY_BYTES == crypto_kx_PUBLICKEYBYTES, "public key bytes");
+static_assert(SEAL_RECORD_TAG_BYTES == crypto_aead_chacha20poly1305_ietf_ABYTES, "tag bytes");
+static_assert(crypto_kx_SESSIONKEYBYTES == crypto_aead_chacha20poly1305_ietf_KEYBYTES,
+              "session keys are cipher keys");
 
 void seal_offer_make(struct seal_offer *offer) {
     (void)crypto_kx_keypair(offer->public_key, offer->secret_key);
@@ -106,7 +106,7 @@ void seal_session_mix(uint8_t session_key[32], const uint8_t cluster_key[32]) {
     sodium_memzero(mixed, sizeof(mixed));
 }
 
-_Static_assert(SEAL_BOX_OVERHEAD_BYTES == crypto_box_SEALBYTES, "sealed box overhead");
+static_assert(SEAL_BOX_OVERHEAD_BYTES == crypto_box_SEALBYTES, "sealed box overhead");
 
 bool seal_box_close(const uint8_t public_key[SEAL_PUBLIC_KEY_BYTES], const uint8_t *text,
                     size_t text_bytes, uint8_t *box_out) {

@@ -14,7 +14,6 @@
 #define IO_CRYPTO_SEAL_SESSION_H
 
 #include "io/crypto/aead.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -36,7 +36,7 @@ struct receive_batch {
     struct iovec vectors[RECEIVE_BATCH];
     struct sockaddr_storage names[RECEIVE_BATCH];
     struct mmsghdr messages[RECEIVE_BATCH];
-    _Alignas(struct cmsghdr) uint8_t controls[RECEIVE_BATCH][REPLY_CONTROL_BYTES];
+    alignas(struct cmsghdr) uint8_t controls[RECEIVE_BATCH][REPLY_CONTROL_BYTES];
 };
 
 struct epoll_loop {

@@ -33,7 +33,7 @@ static bool allocate_parts(struct stream_hub *hub) {
                                       HENGE_MEMORY_NET);
     hub->area =
         memory_alloc_discardable(memory, (size_t)settings->streams_max * 2 * STREAM_BUFFER_BYTES,
-                                 _Alignof(max_align_t), HENGE_MEMORY_NET);
+                                 alignof(max_align_t), HENGE_MEMORY_NET);
     hub->in_use =
         memory_alloc_array(memory, settings->endpoints_max, sizeof(uint32_t), HENGE_MEMORY_NET);
     hub->by_slot = memory_alloc_array(memory, slots_count(hub), sizeof(uint32_t), HENGE_MEMORY_NET);

@@ -18,8 +18,8 @@ enum {
      * member list depends mostly on the number of writes. */
     STREAM_BUFFER_BYTES = 8 * 1024
 };
-_Static_assert(STREAM_BUFFER_BYTES >= 2 * (FRAME_HEADER_BYTES + PACKET_BYTES_MAX),
-               "a frame fits after the remainder of the previous one");
+static_assert(STREAM_BUFFER_BYTES >= 2 * (FRAME_HEADER_BYTES + PACKET_BYTES_MAX),
+              "a frame fits after the remainder of the previous one");
 
 enum hub_state { HUB_FREE = 0, HUB_CONNECTING, HUB_OPEN, HUB_CLOSING };
 

@@ -20,7 +20,7 @@ bool buffer_pool_init(struct buffer_pool *pool, struct memory *memory, uint32_t 
                                  .stride = stride,
                                  .headroom = headroom};
     pool->buffers = memory_alloc_discardable(memory, count * sizeof(struct buffer),
-                                             _Alignof(max_align_t), HENGE_MEMORY_NET);
+                                             alignof(max_align_t), HENGE_MEMORY_NET);
     pool->area = memory_alloc_discardable(memory, (size_t)count * stride, AREA_ALIGNMENT_BYTES,
                                           HENGE_MEMORY_NET);
     if (pool->buffers == NULL || pool->area == NULL) {

@@ -10,7 +10,6 @@
 #include "base/memory.h"
 #include "henge/address.h"
 #include "io/crypto/seal.h"
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 
@@ -56,7 +55,7 @@ struct buffer {
     struct msghdr message;
     struct iovec vector;
     struct sockaddr_storage socket_address;
-    _Alignas(struct cmsghdr) uint8_t control[48];
+    alignas(struct cmsghdr) uint8_t control[48];
 };
 
 /* Copies the results of seal_open into the buffer. */

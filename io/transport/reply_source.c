@@ -4,8 +4,8 @@
 #include <netinet/in.h>
 #include <string.h>
 
-_Static_assert(CMSG_SPACE(sizeof(struct in6_pktinfo)) <= REPLY_CONTROL_BYTES,
-               "buffer->control is large enough");
+static_assert(CMSG_SPACE(sizeof(struct in6_pktinfo)) <= REPLY_CONTROL_BYTES,
+              "buffer->control is large enough");
 
 void reply_source_enable(int descriptor, uint8_t family) {
     const int one = 1;

@@ -263,7 +263,7 @@ uint32_t socket_refusals(int descriptor, struct henge_address *peers_out, uint32
     uint32_t count = 0;
     while (count < max) {
         uint8_t nowhere;
-        _Alignas(struct cmsghdr) uint8_t control[512];
+        alignas(struct cmsghdr) uint8_t control[512];
         struct sockaddr_storage name = {0};
         struct iovec vector = {.iov_base = &nowhere, .iov_len = sizeof(nowhere)};
         struct msghdr message = {.msg_name = &name,

@@ -4,7 +4,6 @@
 #define IO_TRANSPORT_SOCKET_H
 
 #include "henge/address.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/socket.h>

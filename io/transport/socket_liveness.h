@@ -9,8 +9,6 @@
 #ifndef IO_TRANSPORT_SOCKET_LIVENESS_H
 #define IO_TRANSPORT_SOCKET_LIVENESS_H
 
-#include <stdbool.h>
-
 /* For a socket with nothing to send: makes a read fail after 10 s of unanswered keepalives. */
 void socket_keep_alive(int descriptor);
 

@@ -3,7 +3,6 @@
 #ifndef IO_TRANSPORT_TCP_HANDSHAKE_H
 #define IO_TRANSPORT_TCP_HANDSHAKE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -31,7 +31,6 @@
 #include "henge/runtime.h"
 #include "henge/transport.h"
 #include "io/transport/buffers.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

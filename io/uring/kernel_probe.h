@@ -3,7 +3,6 @@
 #ifndef IO_URING_KERNEL_PROBE_H
 #define IO_URING_KERNEL_PROBE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

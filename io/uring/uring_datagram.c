@@ -197,7 +197,7 @@ static void receive_directly(struct uring_loop *loop, uint32_t id) {
             return;
         }
         struct iovec vector = {.iov_base = buffer->packet, .iov_len = PACKET_BYTES_MAX};
-        _Alignas(struct cmsghdr) uint8_t control[REPLY_CONTROL_BYTES];
+        alignas(struct cmsghdr) uint8_t control[REPLY_CONTROL_BYTES];
         struct msghdr message = {.msg_name = &name,
                                  .msg_namelen = sizeof(name),
                                  .msg_iov = &vector,

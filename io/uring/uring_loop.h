@@ -35,7 +35,7 @@ enum {
         (int)sizeof(struct io_uring_recvmsg_out) + RECEIVE_NAME_BYTES + REPLY_CONTROL_BYTES,
     RETRY_MS = 100 /* after a receive or accept fails for lack of resources */
 };
-_Static_assert(sizeof(struct sockaddr_in6) <= RECEIVE_NAME_BYTES, "a sender's address fits");
+static_assert(sizeof(struct sockaddr_in6) <= RECEIVE_NAME_BYTES, "a sender's address fits");
 
 enum uring_operation {
     URING_WAKE = 1,

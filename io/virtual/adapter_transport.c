@@ -23,8 +23,8 @@ enum {
     EVENTS_MAX = 3, /* the adapter's, and two wakeups */
     EVENT_ADAPTER = EVENT_SET_WAKE + 1
 };
-_Static_assert((int)HENGE_DATAGRAM_BYTES == (int)PACKET_BYTES_MAX,
-               "the largest size passed to an adapter");
+static_assert((int)HENGE_DATAGRAM_BYTES == (int)PACKET_BYTES_MAX,
+              "the largest size passed to an adapter");
 
 struct adapter_loop {
     struct transport transport; /* must be first, for adapter_loop_of */

@@ -244,7 +244,7 @@ static void memory_driver_wait(struct transport *transport, uint64_t timeout_ns)
     deliver(loop);
 }
 
-_Static_assert((STREAM_RING_BYTES & (STREAM_RING_BYTES - 1)) == 0, "positions are masked");
+static_assert((STREAM_RING_BYTES & (STREAM_RING_BYTES - 1)) == 0, "positions are masked");
 
 static uint32_t used_bytes(const struct memory_stream *stream) {
     return stream->tail - stream->head;

@@ -19,7 +19,6 @@
 #include "base/memory.h"
 #include "membership/detector/detector_types.h"
 #include "membership/wire/outbox.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
 
 #include "henge/address.h"
 #include "membership/rules/profile.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct detector_settings {

@@ -3,7 +3,6 @@
 #ifndef MEMBERSHIP_DETECTOR_LINK_STATE_H
 #define MEMBERSHIP_DETECTOR_LINK_STATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { LINK_SAMPLES = 16 };

@@ -15,7 +15,6 @@
 #include "membership/detector/detector_types.h"
 #include "membership/detector/peer_interning.h"
 #include "membership/detector/timeouts.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -56,7 +55,7 @@ struct peer {
     uint32_t identity; /* see peers_known; IDENTITY_NONE if the slot is unused */
 };
 
-_Static_assert(sizeof(struct peer) == 4, "this size dominates the simulator's memory use");
+static_assert(sizeof(struct peer) == 4, "this size dominates the simulator's memory use");
 
 enum { RTT_GROUP_SLOTS = 8 };
 

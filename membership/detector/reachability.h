@@ -29,7 +29,6 @@
 #define MEMBERSHIP_DETECTOR_REACHABILITY_H
 
 #include "base/memory.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -3,7 +3,6 @@
 #ifndef MEMBERSHIP_DETECTOR_TIMEOUTS_H
 #define MEMBERSHIP_DETECTOR_TIMEOUTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Smoothed mean and deviation as in RFC 6298, section 2 (alpha 1/8, beta 1/4, timeout = mean + 4 *

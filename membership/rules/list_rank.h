@@ -7,7 +7,6 @@
 #ifndef MEMBERSHIP_RULES_LIST_RANK_H
 #define MEMBERSHIP_RULES_LIST_RANK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* These values are sent and stored. */

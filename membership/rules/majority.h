@@ -3,7 +3,6 @@
 #ifndef MEMBERSHIP_RULES_MAJORITY_H
 #define MEMBERSHIP_RULES_MAJORITY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 static inline bool is_majority(uint32_t part, uint32_t whole) {

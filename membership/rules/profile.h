@@ -10,7 +10,6 @@
 #ifndef MEMBERSHIP_RULES_PROFILE_H
 #define MEMBERSHIP_RULES_PROFILE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct profile {

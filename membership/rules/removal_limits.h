@@ -10,7 +10,6 @@
 #ifndef MEMBERSHIP_RULES_REMOVAL_LIMITS_H
 #define MEMBERSHIP_RULES_REMOVAL_LIMITS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { REMOVAL_REPLICAS_MAX = 8 };

@@ -27,7 +27,6 @@
 #ifndef MEMBERSHIP_RULES_REPEAT_BUDGET_H
 #define MEMBERSHIP_RULES_REPEAT_BUDGET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

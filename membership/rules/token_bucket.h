@@ -8,7 +8,6 @@
 
 #include "base/clock.h"
 #include "base/mutant.h"
-#include <stdbool.h>
 
 struct token_bucket {
     uint64_t interval_ns;

@@ -23,7 +23,6 @@
 #ifndef MEMBERSHIP_RULES_ZONE_DELAY_H
 #define MEMBERSHIP_RULES_ZONE_DELAY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

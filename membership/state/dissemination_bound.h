@@ -6,7 +6,6 @@
 #ifndef MEMBERSHIP_STATE_DISSEMINATION_BOUND_H
 #define MEMBERSHIP_STATE_DISSEMINATION_BOUND_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct node_state;

@@ -8,7 +8,6 @@
 #ifndef MEMBERSHIP_STATE_FORGETTING_H
 #define MEMBERSHIP_STATE_FORGETTING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct node_state;

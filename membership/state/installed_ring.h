@@ -11,7 +11,6 @@
 #define MEMBERSHIP_STATE_INSTALLED_RING_H
 
 #include "base/memory.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

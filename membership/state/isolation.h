@@ -19,7 +19,6 @@
 #define MEMBERSHIP_STATE_ISOLATION_H
 
 #include "membership/state/node_state.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 void isolation_paused(struct node_state *state, uint64_t gap_ns);

@@ -14,7 +14,6 @@
 #define MEMBERSHIP_STATE_LEAVE_PROOF_H
 
 #include "membership/state/update.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct node_state;

@@ -9,7 +9,6 @@
 #include "henge/events.h"
 #include "henge/members.h"
 #include "membership/state/record.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 /* One incarnation of a member, and its status. liveness_compare (precedence.h) defines the

@@ -10,7 +10,6 @@
 #include "membership/state/former_peer.h"
 #include "membership/state/transition.h"
 #include "membership/state/update.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct node_state;

@@ -10,7 +10,6 @@
 #define MEMBERSHIP_STATE_PRECEDENCE_H
 
 #include "membership/state/update.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct payload_key {

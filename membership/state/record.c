@@ -192,9 +192,9 @@ static size_t address_bytes(uint8_t family) {
     return family == 4 ? 4 : 16;
 }
 
-_Static_assert(HEADER_FIXED_BYTES + HENGE_NAME_BYTES + 16 + 1 + HENGE_RING_CHOICES_BYTES <=
-                   UINT8_MAX,
-               "the boot ID's offset fits in one byte");
+static_assert(HEADER_FIXED_BYTES + HENGE_NAME_BYTES + 16 + 1 + HENGE_RING_CHOICES_BYTES <=
+                  UINT8_MAX,
+              "the boot ID's offset fits in one byte");
 
 size_t record_boot_id_offset(const struct record_fields *fields) {
     return HEADER_FIXED_BYTES + fields->name_bytes + address_bytes(fields->address.family) +

@@ -11,7 +11,6 @@
 #include "membership/rules/profile.h"
 #include "membership/state/member.h"
 #include "membership/state/record.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct installed_ring;

@@ -15,7 +15,6 @@
 
 #include "base/hash.h"
 #include "membership/state/record_marks.h"
-#include <stdbool.h>
 
 enum {
     STORE_LINKS_MAX = 32, /* stores per node */

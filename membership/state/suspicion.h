@@ -40,7 +40,6 @@
 #define MEMBERSHIP_STATE_SUSPICION_H
 
 #include "membership/state/node_state.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct update;

@@ -33,7 +33,7 @@ struct slot {
     };
 };
 
-_Static_assert(sizeof(struct slot) == 8, "this size dominates the simulator's memory use");
+static_assert(sizeof(struct slot) == 8, "this size dominates the simulator's memory use");
 
 struct table {
     struct memory *memory;

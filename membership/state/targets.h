@@ -12,7 +12,6 @@
 #define MEMBERSHIP_STATE_TARGETS_H
 
 #include "membership/state/node_state.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Adds or removes a member that can receive gossip. Call targets_remove before the table's counts

@@ -17,7 +17,6 @@
 
 #include "henge/members.h"
 #include "membership/state/precedence.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum held_in { HELD_NOWHERE = 0, HELD_IN_TOMBSTONE, HELD_IN_TABLE, HELD_AS_MISSING };

@@ -12,7 +12,6 @@
 #define MEMBERSHIP_WIRE_MESSAGE_H
 
 #include "base/bytes.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum message_type {

@@ -7,7 +7,6 @@
 #define MEMBERSHIP_WIRE_OUTBOX_H
 
 #include "henge/address.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

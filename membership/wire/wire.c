@@ -32,18 +32,18 @@ enum {
     UPDATE_BYTES_MAX =
         UPDATE_LENGTH_BYTES + UPDATE_FIXED_BYTES + 2 + RECORD_ENCODED_BYTES_MAX + 8 * REPORTERS_MAX
 };
-_Static_assert(RECORD_PROOF_BYTES <= 8 * REPORTERS_MAX, "no update has both");
-_Static_assert(AGE_BYTES + NOTICE_BYTES + NOTICE_FLAGS_BYTES <= 8 * REPORTERS_MAX,
-               "no update has both");
-_Static_assert(MESSAGE_HEADER_BYTES + WIRE_RECORDS_BYTES + UPDATE_BYTES_MAX <= MESSAGE_BYTES_MAX,
-               "the largest record with its suspicion must fit into one message");
-_Static_assert(MESSAGE_HEADER_BYTES + WIRE_RECORDS_BYTES + UPDATE_BYTES_MAX <=
-                   RECORD_MESSAGE_BYTES + RECORD_ENCODED_BYTES_MAX,
-               "RECORD_MESSAGE_BYTES covers the overhead of a record");
-_Static_assert(MESSAGE_HEADER_BYTES + WIRE_JOIN_REPLY_BYTES + UPDATE_LENGTH_BYTES +
-                       UPDATE_FIXED_BYTES + 2 <=
-                   RECORD_MESSAGE_BYTES,
-               "RECORD_MESSAGE_BYTES covers the overhead of a join reply");
+static_assert(RECORD_PROOF_BYTES <= 8 * REPORTERS_MAX, "no update has both");
+static_assert(AGE_BYTES + NOTICE_BYTES + NOTICE_FLAGS_BYTES <= 8 * REPORTERS_MAX,
+              "no update has both");
+static_assert(MESSAGE_HEADER_BYTES + WIRE_RECORDS_BYTES + UPDATE_BYTES_MAX <= MESSAGE_BYTES_MAX,
+              "the largest record with its suspicion must fit into one message");
+static_assert(MESSAGE_HEADER_BYTES + WIRE_RECORDS_BYTES + UPDATE_BYTES_MAX <=
+                  RECORD_MESSAGE_BYTES + RECORD_ENCODED_BYTES_MAX,
+              "RECORD_MESSAGE_BYTES covers the overhead of a record");
+static_assert(MESSAGE_HEADER_BYTES + WIRE_JOIN_REPLY_BYTES + UPDATE_LENGTH_BYTES +
+                      UPDATE_FIXED_BYTES + 2 <=
+                  RECORD_MESSAGE_BYTES,
+              "RECORD_MESSAGE_BYTES covers the overhead of a join reply");
 
 static bool may_have_death_flags(const struct update *update) {
     return update->liveness.status == HENGE_DEAD && update->notice.kind == NOTICE_NONE;

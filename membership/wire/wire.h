@@ -14,7 +14,6 @@
 #include "membership/state/record.h"
 #include "membership/state/update.h"
 #include "membership/wire/message.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Update: the sender's view of one member.

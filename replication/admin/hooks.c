@@ -11,7 +11,7 @@
 
 #include <stdlib.h>
 
-_Static_assert((int)ADMIN_CHECKS_PERIOD_MS == LOAD_PERIOD_MS, "the checks record the load");
+static_assert((int)ADMIN_CHECKS_PERIOD_MS == LOAD_PERIOD_MS, "the checks record the load");
 
 struct admin_replication {
     struct own_topology topology;

@@ -40,7 +40,6 @@
 #include "henge/config.h"
 #include "henge/ring.h"
 #include <endian.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

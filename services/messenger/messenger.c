@@ -104,7 +104,7 @@ static enum henge_status transport_share(struct henge_messenger *messenger) {
     return HENGE_OK;
 }
 
-_Static_assert(INBOXES_MAX == 192, "parts_create and henge/messenger.h state the limit");
+static_assert(INBOXES_MAX == 192, "parts_create and henge/messenger.h state the limit");
 
 static enum henge_status parts_create(struct henge_messenger *messenger) {
     struct henge_node *node = messenger->node;

@@ -16,7 +16,6 @@
 #include "base/clock.h"
 #include "base/map.h"
 #include "base/list.h"
-#include <stdbool.h>
 
 #define LINK_CHECK_NS (500 * NS_PER_MS) /* the interval of checks while links are watched */
 #define IDLE_CHECK_NS NS_PER_S          /* their interval otherwise, and the longest sleep */

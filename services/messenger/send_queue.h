@@ -17,7 +17,6 @@
 
 #include "base/shared_bytes.h"
 #include "io/crypto/seal_session.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

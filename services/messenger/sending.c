@@ -19,10 +19,10 @@ enum {
     INVALID_SERVICE = UINT16_MAX + 1
 };
 
-_Static_assert(offsetof(struct henge_message, service) == MESSAGE_FIRST_BYTES,
-               "the padding of a released struct may hold anything");
-_Static_assert(MESSENGER_BULK_BYTES + MESSENGER_HEADER_BYTES == RECORD_TEXT_MAX,
-               "a bulk message is one that spans records");
+static_assert(offsetof(struct henge_message, service) == MESSAGE_FIRST_BYTES,
+              "the padding of a released struct may hold anything");
+static_assert(MESSENGER_BULK_BYTES + MESSENGER_HEADER_BYTES == RECORD_TEXT_MAX,
+              "a bulk message is one that spans records");
 
 /* Where a request goes, and what it may overtake. See send_queue.h. */
 enum order {

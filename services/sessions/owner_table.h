@@ -10,7 +10,6 @@
 
 #include "base/memory.h"
 #include "henge/members.h"
-#include <stdbool.h>
 
 enum { OWNERS_CALM_TIMES = 16, OWNERS_CALM_FORGOTTEN = 20 };
 

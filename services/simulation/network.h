@@ -15,7 +15,6 @@
 #define SERVICES_SIMULATION_NETWORK_H
 
 #include "henge/transport.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { SIMNET_FIRST_PORT = 7000 };

@@ -5,7 +5,6 @@
 #define SERVICES_TRANSFERS_RELEASE_H
 
 #include "base/clock.h"
-#include <stdbool.h>
 
 /* Time for a drained member's last marker to spread before it leaves. */
 #define CLEAR_SPREADS_NS (250 * NS_PER_MS)

@@ -5,7 +5,6 @@
 #define SERVICES_TRANSFERS_SCHEDULE_H
 
 #include "base/clock.h"
-#include <stdbool.h>
 
 /* In the order in which a poll does them. */
 enum chore {

@@ -11,7 +11,7 @@ enum { RING_WHOLE, RING_OF_TOKENS, RING_OF_EVEN_ZONES };
 enum { SET_ROW_BITS = 5, SET_ROWS = 1 << SET_ROW_BITS };
 enum { FIXED_BYTES_MAX = 32 /* of a row, apart from its name and its sets */ };
 
-_Static_assert((int)TABLES == (int)STATE_TABLES, "the log has every table");
+static_assert((int)TABLES == (int)STATE_TABLES, "the log has every table");
 
 /* --- Encoding the rings --- */
 

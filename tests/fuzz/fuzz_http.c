@@ -31,7 +31,7 @@ static struct MHD_Daemon *http;
 struct MHD_Daemon *__wrap_MHD_start_daemon(unsigned flags, uint16_t port, void *policy,
                                            void *policy_context, MHD_AccessHandlerCallback handler,
                                            void *context, ...);
-__typeof__(MHD_start_daemon) __real_MHD_start_daemon;
+typeof(MHD_start_daemon) __real_MHD_start_daemon;
 struct MHD_Daemon *__wrap_MHD_start_daemon(unsigned flags, uint16_t port, void *policy,
                                            void *policy_context, MHD_AccessHandlerCallback handler,
                                            void *context, ...) {

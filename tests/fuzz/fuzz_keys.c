@@ -7,7 +7,7 @@
 
 enum { NODES = 2, STEPS_MAX = 6, WAIT_MS = 60 };
 
-__typeof__(seal_box_open) __real_seal_box_open, __wrap_seal_box_open;
+typeof(seal_box_open) __real_seal_box_open, __wrap_seal_box_open;
 bool __wrap_seal_box_open(const struct seal_offer *offer, const uint8_t *box, uint8_t *text,
                           size_t text_bytes) {
     uint8_t changed[HENGE_DATAGRAM_BYTES] = {0};

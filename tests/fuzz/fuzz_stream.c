@@ -16,7 +16,7 @@ static struct buffer *kept[BUFFERS];
 static size_t kept_count, lent;
 static bool has_room;
 
-__typeof__(seal_open) __wrap_seal_open;
+typeof(seal_open) __wrap_seal_open;
 bool __wrap_seal_open(const struct seal_keyring *keyring, uint8_t *packet, size_t bytes,
                       struct seal_opened *opened) {
     ASSERT(bytes >= SEAL_OVERHEAD_BYTES && bytes <= PACKET_BYTES_MAX);

@@ -69,7 +69,7 @@ static void envelope_change(struct seal_opened *opened) {
     }
 }
 
-__typeof__(seal_open) __real_seal_open, __wrap_seal_open;
+typeof(seal_open) __real_seal_open, __wrap_seal_open;
 bool __wrap_seal_open(const struct seal_keyring *keyring, uint8_t *packet, size_t packet_bytes,
                       struct seal_opened *opened) {
     uint8_t *message = packet + SEAL_HEADER_BYTES;

@@ -3,7 +3,7 @@
  * threads. */
 #include "core/queues/role_queues.h"
 
-__typeof__(pool_sizes_of) __real_pool_sizes_of, __wrap_pool_sizes_of;
+typeof(pool_sizes_of) __real_pool_sizes_of, __wrap_pool_sizes_of;
 struct pool_sizes __wrap_pool_sizes_of(const struct henge_config *config) {
     struct henge_config threaded = *config;
     threaded.threads = 1;

@@ -7,7 +7,6 @@
 #ifndef TESTS_INJECT_INJECT_H
 #define TESTS_INJECT_INJECT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

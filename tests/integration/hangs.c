@@ -4,7 +4,6 @@
  * contains a number, a sync takes that many milliseconds instead of a second. Every sync also takes
  * $SYNC_DELAY_MS, for tests that cannot write to /run. */
 #include <fcntl.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>

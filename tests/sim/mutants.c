@@ -64,7 +64,7 @@ static const struct bug bugs[] = {
     BUG(BROADCAST_FORGOTTEN, 17, SCENE_BROADCASTS, "a broadcast that is passed on no more is news"),
 };
 enum { BUGS = sizeof(bugs) / sizeof(bugs[0]) };
-_Static_assert(BUGS == (int)MUTANT_BROADCAST_FORGOTTEN, "each mutant of the protocol has a row");
+static_assert(BUGS == (int)MUTANT_BROADCAST_FORGOTTEN, "each mutant of the protocol has a row");
 
 static bool shows;
 

@@ -4,7 +4,6 @@
 #define TESTS_STRESS_DURATION_H
 
 #include "base/clock.h"
-#include <stdbool.h>
 
 /* True once `duration_ns` has passed and the work is done, and in any case after a minute. */
 static inline bool has_run_enough(uint64_t start_ns, uint64_t duration_ns, bool is_work_done) {

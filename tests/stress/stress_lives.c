@@ -69,7 +69,7 @@ static void fail(const char *what, const char *call) {
 #define TIMED(worker, timeout_ms, call)                                                            \
     (worker_begin(worker, #call), worker_end(worker, timeout_ms, (call)))
 
-static _Thread_local uint64_t begun_ns;
+static thread_local uint64_t begun_ns;
 
 static void worker_begin(struct worker *worker, const char *call) {
     atomic_store(&worker->call, call);
@@ -189,7 +189,7 @@ static void read_members(struct worker *worker) {
 }
 
 /* Nothing that the child does may disturb the parent's node. */
-static _Noreturn void child_main(struct life *life, unsigned choice) {
+[[noreturn]] static void child_main(struct life *life, unsigned choice) {
     struct henge_reader *reader;
     const char *seeds[] = {"nowhere.test:7946"};
     alarm(CHILD_LIMIT_S);

@@ -13,7 +13,6 @@
 #include "base/random.h"
 #include "membership/membership.h"
 #include "membership/wire/wire.h"
-#include <stdbool.h>
 
 enum {
     CLUSTER_NODES_MAX = 128,

@@ -3,8 +3,6 @@
 #ifndef TESTS_SUPPORT_FAKE_RESOLVER_H
 #define TESTS_SUPPORT_FAKE_RESOLVER_H
 
-#include <stdbool.h>
-
 /* `host` has the addresses 127.0.0.first to 127.0.0.last. One host at a time. */
 void fake_resolver_set(const char *host, unsigned first, unsigned last);
 /* No call returns until it is taken back. */

@@ -5,7 +5,6 @@
 
 #include "tools/daemon/program.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { FLAGS_MAX = 256 };

@@ -7,7 +7,6 @@
 
 #include "tools/daemon/program.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 extern const struct program henged_program;

@@ -9,8 +9,6 @@
 #ifndef TOOLS_HENGED_SERVICE_H
 #define TOOLS_HENGED_SERVICE_H
 
-#include <stdbool.h>
-
 /* Raises the soft limit on open files towards `wanted`. False after an error in the log if the hard
  * limit is below `needed`: otherwise poll(2) and accept(2) would fail later, with a message that
  * names no cause. */

@@ -9,7 +9,6 @@
 #define TOOLS_HTTP_CLIENTS_H
 
 #include <microhttpd.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 enum {

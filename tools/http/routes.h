@@ -17,7 +17,6 @@
 #ifndef TOOLS_HTTP_ROUTES_H
 #define TOOLS_HTTP_ROUTES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct history;

@@ -5,8 +5,6 @@
 #ifndef BENCH_CLUSTER_COMMAND_NODE_SETTINGS_H
 #define BENCH_CLUSTER_COMMAND_NODE_SETTINGS_H
 
-#include <stdbool.h>
-
 /* Starts from the LAN preset, with a new cluster key. */
 bool node_settings_init(void);
 bool node_settings_set(const char *name, const char *value);

@@ -11,7 +11,6 @@
 #define BENCH_CLUSTER_ENGINE_ENGINE_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Starts the servers, once the benchmark's nodes have formed their cluster. */
 bool engine_open(void);

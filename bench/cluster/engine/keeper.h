@@ -8,7 +8,6 @@
 #ifndef BENCH_CLUSTER_ENGINE_KEEPER_H
 #define BENCH_CLUSTER_ENGINE_KEEPER_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct keeper {

@@ -6,7 +6,6 @@
 #define BENCH_CLUSTER_ENGINE_SERVERS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { SERVERS_MAX = 250 }; /* they share a /24 */

@@ -6,7 +6,6 @@
 
 #include <jansson.h>
 #include <limits.h>
-#include <stdbool.h>
 
 enum { WORKSPACE_PATH_BYTES = PATH_MAX + 128 };
 

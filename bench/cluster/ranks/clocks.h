@@ -6,7 +6,6 @@
 #ifndef BENCH_CLUSTER_RANKS_CLOCKS_H
 #define BENCH_CLUSTER_RANKS_CLOCKS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Returns once every offset is known, or false if a thread cannot be started. */

@@ -5,8 +5,6 @@
 #ifndef BENCH_CLUSTER_RANKS_LAUNCHER_H
 #define BENCH_CLUSTER_RANKS_LAUNCHER_H
 
-#include <stdbool.h>
-
 /* The number of processes that the launcher has started, or 0 without a launcher. */
 unsigned long launcher_count(void);
 /* Whether that number comes from Slurm rather than from mpirun. */

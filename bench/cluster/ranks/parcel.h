@@ -3,7 +3,6 @@
 #ifndef BENCH_CLUSTER_RANKS_PARCEL_H
 #define BENCH_CLUSTER_RANKS_PARCEL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -16,18 +16,18 @@ enum { FORWARD_PAUSE_US = 500000, FINALIZE_PAUSE_US = 300000, FINALIZE_TIMEOUT_S
 
 /* In MPICH's ABI, handles such as MPI_COMM_WORLD are constants, so only functions are needed. */
 static struct {
-    __typeof__(MPI_Init_thread) *init_thread;
-    __typeof__(MPI_Comm_rank) *comm_rank;
-    __typeof__(MPI_Comm_size) *comm_size;
-    __typeof__(MPI_Comm_set_errhandler) *comm_set_errhandler;
-    __typeof__(MPI_Error_string) *error_string;
-    __typeof__(MPI_Isend) *isend;
-    __typeof__(MPI_Iprobe) *iprobe;
-    __typeof__(MPI_Get_count) *get_count;
-    __typeof__(MPI_Irecv) *irecv;
-    __typeof__(MPI_Test) *test;
-    __typeof__(MPI_Abort) *abort;
-    __typeof__(MPI_Finalize) *finalize;
+    typeof(MPI_Init_thread) *init_thread;
+    typeof(MPI_Comm_rank) *comm_rank;
+    typeof(MPI_Comm_size) *comm_size;
+    typeof(MPI_Comm_set_errhandler) *comm_set_errhandler;
+    typeof(MPI_Error_string) *error_string;
+    typeof(MPI_Isend) *isend;
+    typeof(MPI_Iprobe) *iprobe;
+    typeof(MPI_Get_count) *get_count;
+    typeof(MPI_Irecv) *irecv;
+    typeof(MPI_Test) *test;
+    typeof(MPI_Abort) *abort;
+    typeof(MPI_Finalize) *finalize;
 } mpi;
 
 static struct parcel *transfers;

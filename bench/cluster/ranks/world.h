@@ -13,7 +13,7 @@ const char *world_open(uint32_t *rank_out, uint32_t *ranks_out);
 /* Every rank must call it, once world_is_busy is false. MPI shuts down when the process exits. */
 void world_close(void);
 /* Asks the launcher to kill all ranks, after giving it time to forward what has been printed. */
-_Noreturn void world_abort(void);
+[[noreturn]] void world_abort(void);
 
 /* Takes ownership of the parcel. */
 void world_send(struct parcel *parcel);

@@ -40,7 +40,8 @@ int child_interruption(void) {
     return interruption;
 }
 
-static _Noreturn void execute(const char *path, const json_t *arguments, int output, pid_t parent) {
+[[noreturn]] static void execute(const char *path, const json_t *arguments, int output,
+                                 pid_t parent) {
     char **words = calloc(json_array_size(arguments) + 2, sizeof(*words));
     signal(SIGTERM, SIG_DFL);
     prctl(PR_SET_PDEATHSIG, SIGTERM);

@@ -25,7 +25,7 @@ struct text {
 static const char *latest_path; /* NULL before the first file */
 static double budget_bytes;
 
-static _Noreturn void exit_too_large(void) {
+[[noreturn]] static void exit_too_large(void) {
     request_error("%s is too large for the available memory; read fewer runs at a time",
                   latest_path);
     _Exit(1);

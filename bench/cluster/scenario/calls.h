@@ -6,7 +6,6 @@
 #ifndef BENCH_CLUSTER_SCENARIO_CALLS_H
 #define BENCH_CLUSTER_SCENARIO_CALLS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum call_kind { CALL_CREATE, CALL_DESTROY, CALL_JOIN, CALL_LEAVE, CALL_METADATA };

@@ -66,7 +66,7 @@ static void driver_destroy(struct transport *transport) {
 }
 
 static void decorate(struct transport *transport) {
-    struct injector *injector = aligned_alloc(_Alignof(struct injector), sizeof(*injector));
+    struct injector *injector = aligned_alloc(alignof(struct injector), sizeof(*injector));
     if (injector == NULL) {
         sim_no_memory();
     }
@@ -92,7 +92,7 @@ static void decorate(struct transport *transport) {
 }
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*): the names that ld --wrap requires */
-__typeof__(transport_create) __real_transport_create, __wrap_transport_create;
+typeof(transport_create) __real_transport_create, __wrap_transport_create;
 
 enum henge_status __wrap_transport_create(const struct transport_settings *settings,
                                           struct memory *memory, struct transport **transport_out,

@@ -59,7 +59,7 @@ static inline struct injector *injector_of(const struct transport *transport) {
 }
 
 /* The sink's context is the runtime's, so callbacks find their injector here. Set by each poll. */
-extern _Thread_local struct injector *polling_injector;
+extern thread_local struct injector *polling_injector;
 
 /* injector_datagrams.c */
 struct link injector_link(const struct injector *injector, uint32_t endpoint,

@@ -14,7 +14,7 @@ enum { RELEASE_BATCH = 32 }; /* per poll, so that a backlog does not exceed the 
 /* The kind of a queued event. Its `item` is a buffer, and `host` is the endpoint's generation. */
 enum arrival { ARRIVAL_DATAGRAM, ARRIVAL_REFUSAL };
 
-_Thread_local struct injector *polling_injector;
+thread_local struct injector *polling_injector;
 
 struct link injector_link(const struct injector *injector, uint32_t endpoint,
                           const struct henge_address *peer) {

@@ -117,7 +117,7 @@ void injector_streams_step(struct injector *injector) {
 }
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*): the names that ld --wrap requires */
-__typeof__(proactor_stream_socket) __real_proactor_stream_socket, __wrap_proactor_stream_socket;
+typeof(proactor_stream_socket) __real_proactor_stream_socket, __wrap_proactor_stream_socket;
 
 /* Connects from the node's own IP address, by which is_from_outside recognizes it. */
 int __wrap_proactor_stream_socket(struct transport *transport, uint32_t slot,

@@ -54,7 +54,7 @@ static void apply(const struct site_command *commands, size_t count) {
 const struct sites local_site = {.apply = apply, .drain = observer_drain};
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*): the names that ld --wrap requires */
-__typeof__(role_loop_begin) __real_role_loop_begin, __wrap_role_loop_begin;
+typeof(role_loop_begin) __real_role_loop_begin, __wrap_role_loop_begin;
 
 /* Nodes share their threads, so a signal cannot pause just one. Instead, the gossip and detector
  * threads skip its steps, while the injector holds its packets. */

@@ -67,7 +67,7 @@ static uint16_t host_of(const struct henge_node *node) {
 
 /* Most nodes publish the same ring, so each thread remembers the last one. */
 static const uint64_t *owners_of(const struct gossip_node *node) {
-    static _Thread_local uint64_t owners[SET_WORDS_MAX], fingerprint;
+    static thread_local uint64_t owners[SET_WORDS_MAX], fingerprint;
     if (node->rings.fingerprint == fingerprint) {
         return owners;
     }
@@ -165,8 +165,8 @@ static void on_event(void *context, const struct henge_event *event) {
 }
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*): the names that ld --wrap requires */
-__typeof__(node_halves_create) __real_node_halves_create, __wrap_node_halves_create;
-__typeof__(gossip_node_step) __real_gossip_node_step, __wrap_gossip_node_step;
+typeof(node_halves_create) __real_node_halves_create, __wrap_node_halves_create;
+typeof(gossip_node_step) __real_gossip_node_step, __wrap_gossip_node_step;
 
 bool __wrap_node_halves_create(const struct node_start *start, uint64_t now_ns,
                                struct gossip_node **gossip_out,

@@ -5,8 +5,6 @@
 #ifndef BENCH_CLUSTER_SCENARIO_OUTSIDE_H
 #define BENCH_CLUSTER_SCENARIO_OUTSIDE_H
 
-#include <stdbool.h>
-
 /* Creates the directory before the bootstrap, so that a wrong path fails early. */
 bool outside_prepare(void);
 /* Writes the key file and a configuration file, and waits until all nodes see the new members. */

@@ -5,7 +5,6 @@
 #define BENCH_CLUSTER_SCENARIO_PLAN_H
 
 #include "henge/config.h"
-#include <stdbool.h>
 #include <stddef.h>
 
 struct command;  /* tools/sim/command.h */

@@ -8,7 +8,6 @@
 #ifndef CORE_MANAGED_RECORD_FAULT_REPORT_H
 #define CORE_MANAGED_RECORD_FAULT_REPORT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define FAULT_REPORT_KEY "henge.faults"

@@ -41,7 +41,7 @@ bool primary_table_init(struct primary_table *table, struct memory *memory,
     table->down_since = table->up_since + table->slots_count;
     table->index_by_slot = (uint16_t *)(void *)(table->down_since + table->slots_count);
     table->buckets = table->index_by_slot + table->slots_count;
-    _Static_assert(HENGE_NO_SLOT == 0xffff, "can be written with memset");
+    static_assert(HENGE_NO_SLOT == 0xffff, "can be written with memset");
     memset(table->index_by_slot, 0xff, table->slots_count * sizeof(*table->index_by_slot));
     for (uint16_t i = 0; i < record->members_count; i++) {
         table->index_by_slot[slots[i]] = i;

@@ -11,7 +11,6 @@
 #define CORE_MANAGED_RECORD_SPACE_REPORT_H
 
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 

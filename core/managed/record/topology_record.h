@@ -199,8 +199,7 @@ void topology_tables_release(struct memory *memory, struct topology_record *reco
 /* --- topology_steps.c: the entries of the encoded queue that describe steps --- */
 
 uint32_t topology_steps_entries(const struct topology_record *record);
-/* The first entry, whose new_name points to `text`, a buffer of HENGE_NAME_BYTES. GCC 11 would
- * check an array bound against the wrong argument, because the function returns a struct. */
+/* The first entry, whose new_name points to `text`, a buffer of HENGE_NAME_BYTES. */
 struct topology_queued topology_steps_totals(const struct topology_steps *steps, char *text);
 /* The entry of a member that is in transit. */
 struct topology_queued topology_steps_marker(const struct topology_member *member);

@@ -24,7 +24,7 @@
 
 enum { CODE_RUN = 0, CODE_ID = 1 + HENGE_ROUTE_OWNERS_MAX, BITS_MAX = 16, NUMBER_BITS = 21 };
 
-_Static_assert(1 << BITS_MAX == PARTITIONS_MAX, "the encoding covers every table");
+static_assert(1 << BITS_MAX == PARTITIONS_MAX, "the encoding covers every table");
 
 bool topology_tables_are_needed(const struct topology_record *record) {
     bool is_needed = record->is_partitioned;

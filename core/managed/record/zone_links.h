@@ -11,7 +11,6 @@
 #ifndef CORE_MANAGED_RECORD_ZONE_LINKS_H
 #define CORE_MANAGED_RECORD_ZONE_LINKS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -36,8 +36,8 @@ struct ring_table {
 #define RING_CACHE_CHANGE_NS (6 * NS_PER_US)
 #define RING_CACHE_MAKE_NS (80 * NS_PER_US)
 #define RING_CACHE_BURST_NS (50 * NS_PER_MS)
-_Static_assert(10000 * RING_CACHE_CHANGE_NS < 250 * NS_PER_MS,
-               "one node of ten thousand members has a ring each publish.window_ms");
+static_assert(10000 * RING_CACHE_CHANGE_NS < 250 * NS_PER_MS,
+              "one node of ten thousand members has a ring each publish.window_ms");
 
 /* Updating an unused table costs a hundredth as much as a copy into fresh memory, which is mostly
  * kernel time. Unused tables are freed when no ring has changed for a while. */

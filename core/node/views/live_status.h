@@ -16,7 +16,6 @@
 #include "base/memory.h"
 #include "ring/ring.h"
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct runtime_clock;

@@ -14,8 +14,8 @@ struct view_part {
     struct view_member members[];
 };
 
-_Static_assert(sizeof(struct view_member) == sizeof(struct record *) + 8,
-               "members are hashed and compared as bytes, so they must have no padding");
+static_assert(sizeof(struct view_member) == sizeof(struct record *) + 8,
+              "members are hashed and compared as bytes, so they must have no padding");
 
 static size_t part_bytes(uint32_t count) {
     return sizeof(struct view_part) + count * sizeof(struct view_member);

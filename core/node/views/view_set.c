@@ -45,8 +45,8 @@ void view_set_close(struct view_set *set) {
 
 /* How many views may be alive. */
 
-_Static_assert(STORE_LINKS_MAX * sizeof(struct marker) <= VIEW_MARKERS_BYTES,
-               "a view's reservation must cover the parsed markers");
+static_assert(STORE_LINKS_MAX * sizeof(struct marker) <= VIEW_MARKERS_BYTES,
+              "a view's reservation must cover the parsed markers");
 
 /* A lower bound on the reservation for one view: its members, and a current and a next ring. */
 static uint64_t reserved_bytes(const struct view_limits *limits) {

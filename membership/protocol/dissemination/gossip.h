@@ -67,8 +67,8 @@ struct gossip_entry {
 };
 
 enum { GOSSIP_NONE = TABLE_NONE, GOSSIP_ENTRIES_KEPT = 48 };
-_Static_assert(sizeof(struct gossip_entry) == 10,
-               "when all nodes join together, each queues one per member");
+static_assert(sizeof(struct gossip_entry) == 10,
+              "when all nodes join together, each queues one per member");
 
 struct gossip {
     struct memory *memory;

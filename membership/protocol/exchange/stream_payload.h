@@ -9,7 +9,6 @@
 
 #include "base/memory.h"
 #include "membership/rules/limits.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

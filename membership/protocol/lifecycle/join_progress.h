@@ -9,7 +9,6 @@
 #define MEMBERSHIP_PROTOCOL_LIFECYCLE_JOIN_PROGRESS_H
 
 #include "henge/address.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct node_state;

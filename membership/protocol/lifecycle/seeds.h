@@ -12,7 +12,6 @@
 #include "base/memory.h"
 #include "henge/address.h"
 #include "membership/rules/limits.h"
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { HINTS_MAX = 16, BUSY_NAMES = 5 };

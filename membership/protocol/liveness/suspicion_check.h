@@ -19,7 +19,6 @@
 #ifndef MEMBERSHIP_PROTOCOL_LIVENESS_SUSPICION_CHECK_H
 #define MEMBERSHIP_PROTOCOL_LIVENESS_SUSPICION_CHECK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct node_state;

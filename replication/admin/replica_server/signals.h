@@ -2,8 +2,6 @@
 #ifndef REPLICATION_ADMIN_REPLICA_SERVER_SIGNALS_H
 #define REPLICATION_ADMIN_REPLICA_SERVER_SIGNALS_H
 
-#include <stdbool.h>
-
 /* Returns false if another server has the signals. */
 bool signals_reserve(void);
 /* After signals_reserve. `stop` runs in a signal handler. */

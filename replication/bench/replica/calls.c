@@ -4,7 +4,7 @@
 
 #include <pthread.h>
 
-_Thread_local uint64_t probes_allocations, probes_locks;
+thread_local uint64_t probes_allocations, probes_locks;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*,bugprone-macro-parentheses) */
 #define WRAP(type, name, parameters, arguments, action)                                            \

@@ -9,6 +9,6 @@
 enum { MEMBERS = 3, SHARDS_MAX = 2 };
 
 /* Of the calling thread, since it started. */
-extern _Thread_local uint64_t probes_allocations, probes_locks;
+extern thread_local uint64_t probes_allocations, probes_locks;
 
 #endif

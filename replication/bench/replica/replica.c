@@ -38,7 +38,7 @@ struct counts {
 };
 
 struct worker {
-    _Alignas(CACHE_LINE_BYTES) struct henge_shard *shard;
+    alignas(CACHE_LINE_BYTES) struct henge_shard *shard;
     struct henge_node *node;
     pthread_t thread;
     size_t member, index;

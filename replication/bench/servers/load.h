@@ -17,7 +17,6 @@
 
 #include <errno.h>
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -135,7 +134,7 @@ const char *client_value(const struct client *client); /* random bytes that depe
 void client_complete(struct client *client, enum event outcome);
 
 /* --- connection.c --- */
-_Noreturn void load_fail(const char *problem, const char *detail, size_t detail_bytes);
+[[noreturn]] void load_fail(const char *problem, const char *detail, size_t detail_bytes);
 uint64_t load_clock_ns(void);
 void bytes_append(struct bytes *bytes, const void *data, size_t size);
 void clients_push(struct clients *clients, struct client *client);

@@ -2,7 +2,6 @@
 #ifndef REPLICATION_BENCH_STORE_OPTIONS_H
 #define REPLICATION_BENCH_STORE_OPTIONS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { ZONES = 3, REPLICAS = 3, SCENARIOS_MAX = 32 };

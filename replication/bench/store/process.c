@@ -37,7 +37,7 @@ const char *process_directory(void) {
 }
 
 /* The members are still running, so the usual exit would report their memory as leaked. */
-_Noreturn void process_fail(const char *format, ...) {
+[[noreturn]] void process_fail(const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
     (void)fflush(stdout);

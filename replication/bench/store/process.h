@@ -17,7 +17,7 @@ uint64_t process_resident_bytes(void);
 void process_tune_malloc(bool is_starting_member);
 
 /* These exit with code 1. The second does so only if it is out of memory, and zeroes the memory. */
-__attribute__((format(printf, 1, 2))) _Noreturn void process_fail(const char *format, ...);
+[[noreturn, gnu::format(printf, 1, 2)]] void process_fail(const char *format, ...);
 void *process_allocate(size_t count, size_t item_bytes);
 
 #endif

@@ -122,7 +122,7 @@ static void member_poll(struct member *member) {
 }
 
 enum { GROUP_MEMBERS = 4 };
-_Static_assert((int)STORES <= (int)GROUP_MEMBERS, "one thread at a time uses the store");
+static_assert((int)STORES <= (int)GROUP_MEMBERS, "one thread at a time uses the store");
 
 struct group {
     pthread_t thread;

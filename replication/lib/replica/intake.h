@@ -13,7 +13,7 @@ void intake_close(struct henge_shard *shard, enum henge_status status);
 
 /* --- shard.c --- */
 
-extern _Thread_local bool is_polling_shard;
+extern thread_local bool is_polling_shard;
 
 /* --- scan.c --- */
 

@@ -25,7 +25,7 @@ enum { QUEUE_BYTES_MAX = 16 << 20, EARLY_FLUSH_BYTES = 16 << 10 };
 #define PAUSE_NS (250 * NS_PER_MS)
 #define WITHHOLD_NS (100 * NS_PER_MS)
 
-_Thread_local bool is_polling_shard;
+thread_local bool is_polling_shard;
 
 /* --- Creation --- */
 

@@ -8,7 +8,6 @@
 #ifndef REPLICATION_LIB_STORES_ENVELOPE_H
 #define REPLICATION_LIB_STORES_ENVELOPE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define ENVELOPE_MAGIC "henge-store-1 "

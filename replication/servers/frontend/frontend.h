@@ -22,7 +22,6 @@
 #define REPLICATION_SERVERS_FRONTEND_FRONTEND_H
 
 #include <henge/storage.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -81,7 +81,7 @@ bool log_salvage(struct slice file, uint64_t seed, log_visitor visit, void *cont
 /* --- files.c: errors --- */
 int files_open(const char *directory); /* locks it and returns its descriptor; call it first */
 /* These exit with an explanation. */
-_Noreturn void files_reject(const char *problem);
+[[noreturn]] void files_reject(const char *problem);
 void files_check(int error);
 void files_check_log(int error); /* of log_recover or log_replay */
 void files_check_hash(const struct store *store);

@@ -42,8 +42,8 @@
 #define REJECTION "cannot use the data in %s: %s. %s\n"
 #define DAMAGED "kv.lmdb is damaged or in another format"
 
-_Thread_local volatile sig_atomic_t files_are_in_use;
-_Thread_local sigjmp_buf *volatile files_escape;
+thread_local volatile sig_atomic_t files_are_in_use;
+thread_local sigjmp_buf *volatile files_escape;
 
 static char data_directory[HENGE_PATH_BYTES];
 

@@ -221,7 +221,7 @@ static size_t round_up(size_t offset) {
 /* Allocates the blocks that follow a batch, if they will hold many more of its size. A failure
  * only makes those batches slower. */
 static void prepare_space(struct log *log, size_t batch_bytes) {
-    static _Alignas(BLOCK_BYTES) char zeros[PREPARED_BYTES];
+    static alignas(BLOCK_BYTES) char zeros[PREPARED_BYTES];
     const struct position *at = &log->synced;
     size_t *prepared = &log->prepared[at->start == SECOND_AREA];
     const size_t end = round_up(at->end + batch_bytes);

@@ -14,10 +14,10 @@
 
 /* --- files.c --- */
 /* While this is set, a crash of the thread is attributed to kv.lmdb. */
-extern _Thread_local volatile sig_atomic_t files_are_in_use;
+extern thread_local volatile sig_atomic_t files_are_in_use;
 /* While this is set, damage jumps there instead of ending the process. That is safe only in a read,
  * in which LMDB changes no memory but its cursor. */
-extern _Thread_local sigjmp_buf *volatile files_escape;
+extern thread_local sigjmp_buf *volatile files_escape;
 
 bool files_are_damaged(int error);
 

@@ -11,7 +11,6 @@
 #include <pthread.h>
 #include <rocksdb/c.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 
 /* A compaction merges one table with about ten of the next level. */
 enum { COMPACTION_TABLES = 12, BASE_LEVEL_TABLES = 4, MEMTABLES = 3 };

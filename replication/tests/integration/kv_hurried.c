@@ -21,8 +21,8 @@ int __wrap_clock_gettime(clockid_t clock, struct timespec *time_out) {
 }
 
 #pragma GCC visibility push(default) /* libhenge-admin calls the wrapped function too */
-__typeof__(henge_replica_create) __real_henge_replica_create, __wrap_henge_replica_create;
-__typeof__(henge_transfers_create) __real_henge_transfers_create, __wrap_henge_transfers_create;
+typeof(henge_replica_create) __real_henge_replica_create, __wrap_henge_replica_create;
+typeof(henge_transfers_create) __real_henge_transfers_create, __wrap_henge_transfers_create;
 #pragma GCC visibility pop
 
 enum henge_status __wrap_henge_replica_create(struct henge_node *node,

@@ -1,6 +1,5 @@
 /* replication/tests/integration/kv_losing.c - makes replication/servers/kv lose keys: linked around
  * its store_put. All processes acknowledge writes of one key in 16, and do not store them. */
-#include <stdbool.h>
 #include <stdint.h>
 
 struct store;

@@ -11,7 +11,6 @@
  * shards, changes of the ring, and a storage that is restored without its data_dir.
  *
  * Tier: long */
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

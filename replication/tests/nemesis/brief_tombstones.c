@@ -10,7 +10,7 @@ __attribute__((visibility("default"))) enum henge_status
 henge_replica_create(struct henge_node *node, const struct henge_replica_options *options,
                      struct henge_replica **replica_out, char *reason_out, size_t reason_bytes) {
     struct henge_replica_options changed = {0};
-    __typeof__(henge_replica_create) *create;
+    typeof(henge_replica_create) *create;
     const void *address = dlsym(RTLD_NEXT, "henge_replica_create");
     memcpy(&create, &address, sizeof(create));
     memcpy(&changed, options, options->size_bytes);

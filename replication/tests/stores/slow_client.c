@@ -11,7 +11,7 @@ __attribute__((visibility("default"))) ssize_t send(int fd, const void *bytes, s
                                                     int flags);
 
 ssize_t send(int fd, const void *bytes, size_t size, int flags) {
-    static _Thread_local unsigned sends;
+    static thread_local unsigned sends;
     const ssize_t sent = syscall(SYS_sendto, fd, bytes, size, flags, NULL, 0);
     if (sent > 0 && ++sends % 2 == 0) {
         (void)poll(&(struct pollfd){.fd = fd}, 1, PATIENCE_MS);

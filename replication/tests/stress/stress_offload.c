@@ -28,7 +28,7 @@ static void require(bool holds, const char *what) {
 
 /* --- Calls that hang. The flags are relaxed, so that they hide no race. --- */
 
-static _Thread_local bool is_polling, is_planning, may_run_callbacks;
+static thread_local bool is_polling, is_planning, may_run_callbacks;
 static _Atomic uint32_t planner_allocations, hooked_threads;
 
 static struct gate {

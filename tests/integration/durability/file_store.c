@@ -79,7 +79,7 @@ static size_t members_count;
 static struct fetch fetches[FETCHES];
 static bool is_done;
 
-static _Noreturn void fail(const char *condition) {
+[[noreturn]] static void fail(const char *condition) {
     fprintf(stderr, "file_store: failed: %s\n", condition);
     _exit(1);
 }

@@ -2,7 +2,6 @@
 #include "tests/oracle/data/data_dir.h"
 #include <dirent.h>
 #include <fcntl.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>

@@ -71,7 +71,7 @@ int mutant_active;
 static bool enable_mutant(const char *text) {
     static const char *const names[] = {MUTANT_NAMES};
     enum { COUNT = sizeof(names) / sizeof(names[0]) };
-    _Static_assert(COUNT >= (int)MUTANT_COUNT, "one name per line");
+    static_assert(COUNT >= (int)MUTANT_COUNT, "one name per line");
     uint64_t number;
     if (!parse_number(text, &number)) {
         for (number = 0; number < COUNT && strcmp(names[number], text) != 0; number++) {

@@ -18,7 +18,7 @@ bool older_is_loaded(void);
 bool older_owns(const void *handle);
 void (*older_function(const char *name))(void);
 
-#define OLDER_IF(condition, name) ((condition) ? (__typeof__(name) *)older_function(#name) : name)
+#define OLDER_IF(condition, name) ((condition) ? (typeof(name) *)older_function(#name) : name)
 #define BY_HANDLE(name, ...) OLDER_IF(older_owns(FIRST_OF(__VA_ARGS__, 0)), name)(__VA_ARGS__)
 #define FIRST_OF(first, ...) first
 /* For the calls that have no handle in the arena. */

@@ -5,8 +5,6 @@
 #ifndef TESTS_ORACLE_DATA_ONLY_H
 #define TESTS_ORACLE_DATA_ONLY_H
 
-#include <stdbool.h>
-
 /* Adds a name from a table of faults, or a check of an optional mode. Returns false if there is
  * none of this name. */
 bool only_add(const char *name);

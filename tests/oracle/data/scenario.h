@@ -3,8 +3,6 @@
 #ifndef TESTS_ORACLE_DATA_SCENARIO_H
 #define TESTS_ORACLE_DATA_SCENARIO_H
 
-#include <stdbool.h>
-
 /* Selects a scenario of handoffs.c instead. Returns false if there is none of this name. */
 bool scenario_direct(const char *name);
 /* Selects the ring.policy of the random scenarios. Returns false if there is none of this name. */

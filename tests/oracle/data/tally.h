@@ -2,8 +2,6 @@
 #ifndef TESTS_ORACLE_DATA_TALLY_H
 #define TESTS_ORACLE_DATA_TALLY_H
 
-#include <stdbool.h>
-
 /* Call it before forking. Returns false if there is no shared memory. */
 bool tally_open(void);
 /* Counts one occurrence. Both strings must be static. */

@@ -161,7 +161,7 @@ enum { BLOCK_BYTES = 8 << 20 };
 
 /* An application's allocator that has a single block. */
 static struct arena {
-    _Alignas(1 << 16) char bytes[2 * BLOCK_BYTES];
+    alignas(1 << 16) char bytes[2 * BLOCK_BYTES];
     char *discarded;
     size_t discarded_bytes;
 } arena;

@@ -134,7 +134,7 @@ Test(connections, are_told_that_the_node_is_gone, .init = begin, .fini = end) {
 
 /* ---- memory ---- */
 
-static _Thread_local int allocations_left = -1; /* then one fails; -1: none does */
+static thread_local int allocations_left = -1; /* then one fails; -1: none does */
 
 static bool should_fail(size_t bytes, enum henge_memory_tag tag) {
     (void)bytes, (void)tag;

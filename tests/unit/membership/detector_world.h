@@ -11,7 +11,6 @@
 #include "membership/detector/detector.h"
 #include "membership/detector/peer_interning.h"
 #include "membership/wire/probe_wire.h"
-#include <stdbool.h>
 
 enum {
     WORLD_NODES_MAX = 40,

@@ -219,9 +219,9 @@ Test(gossip_ring_apart, late_news_of_a_dead_member_that_keeps_its_ranges_reaches
 
 enum { GIANTS = 168, GIANT_VNODES = 1000, GIANT_WEIGHT = 100 };
 
-_Static_assert(GIANTS *GIANT_VNODES *GIANT_WEIGHT > RING_POINTS_MAX &&
-                   (GIANTS - 1) * GIANT_VNODES * GIANT_WEIGHT < RING_POINTS_MAX,
-               "just too many");
+static_assert(GIANTS * GIANT_VNODES * GIANT_WEIGHT > RING_POINTS_MAX &&
+                  (GIANTS - 1) * GIANT_VNODES * GIANT_WEIGHT < RING_POINTS_MAX,
+              "just too many");
 
 static void hear_giants(uint32_t version, uint8_t status) {
     for (uint16_t i = 0; i < GIANTS; i++) {

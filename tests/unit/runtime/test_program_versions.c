@@ -195,7 +195,7 @@ Test(program_versions, options_and_stats_of_a_later_release) {
     use_options(sizeof(struct henge_stats) - STATS_BYTES + LATER_BYTES, true);
 }
 
-static _Thread_local bool is_hooked;
+static thread_local bool is_hooked;
 static _Atomic unsigned hooks_run, stray_calls, write_warnings;
 
 static void hook(void *context, const char *name) {
@@ -325,20 +325,18 @@ Test(program_versions, rings_of_the_first_and_of_a_later_release) {
 
 /* The structs without size_bytes. A program has them as its header had them: one that changes
  * breaks every program that was built before. What is new comes as a function. */
-_Static_assert(sizeof(void *) != 8 ||
-                   (sizeof(struct henge_address) == 20 && sizeof(struct henge_member) == 136 &&
-                    sizeof(struct henge_event) == 168),
-               "a struct of fixed layout has changed: add a function instead");
-_Static_assert(sizeof(void *) != 8 ||
-                   (sizeof(struct henge_route) == 120 && sizeof(struct henge_ring_range) == 24 &&
-                    sizeof(struct henge_ring_move) == 88 &&
-                    sizeof(struct henge_ring_diff_sum) == 24 &&
-                    sizeof(struct henge_ring_diff_cursor) == 168),
-               "a struct of fixed layout has changed: add a function instead");
-_Static_assert(HENGE_RESYNC == 10,
-               "a number of an event type has changed: add new ones at the end");
-_Static_assert(offsetof(struct henge_member, record) ==
-                   sizeof(struct henge_member) - sizeof(void *),
-               "fields of a struct of fixed layout have moved");
-_Static_assert(offsetof(struct henge_event, lost) == sizeof(struct henge_event) - sizeof(uint64_t),
-               "fields of a struct of fixed layout have moved");
+static_assert(sizeof(void *) != 8 ||
+                  (sizeof(struct henge_address) == 20 && sizeof(struct henge_member) == 136 &&
+                   sizeof(struct henge_event) == 168),
+              "a struct of fixed layout has changed: add a function instead");
+static_assert(sizeof(void *) != 8 ||
+                  (sizeof(struct henge_route) == 120 && sizeof(struct henge_ring_range) == 24 &&
+                   sizeof(struct henge_ring_move) == 88 &&
+                   sizeof(struct henge_ring_diff_sum) == 24 &&
+                   sizeof(struct henge_ring_diff_cursor) == 168),
+              "a struct of fixed layout has changed: add a function instead");
+static_assert(HENGE_RESYNC == 10, "a number of an event type has changed: add new ones at the end");
+static_assert(offsetof(struct henge_member, record) == sizeof(struct henge_member) - sizeof(void *),
+              "fields of a struct of fixed layout have moved");
+static_assert(offsetof(struct henge_event, lost) == sizeof(struct henge_event) - sizeof(uint64_t),
+              "fields of a struct of fixed layout have moved");

@@ -206,7 +206,7 @@ Test(transfers_calls, have_ended_in_a_forked_child, .timeout = CASE_LIMIT_S) {
 
 /* --- Without memory --- */
 
-static _Thread_local bool has_no_memory; /* only this thread */
+static thread_local bool has_no_memory; /* only this thread */
 
 static bool should_fail(size_t bytes, enum henge_memory_tag tag) {
     (void)bytes;

@@ -12,7 +12,6 @@
 #include <argp.h>
 #include <jansson.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 enum { COMMAND_OK = 0, COMMAND_FAILURE = 1, COMMAND_USAGE = 2 };

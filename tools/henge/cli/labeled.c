@@ -1,6 +1,5 @@
 #include "tools/henge/cli/labeled.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 enum { WIDTH = 80 };

@@ -4,7 +4,6 @@
 #define TOOLS_HENGE_CLI_SHOW_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

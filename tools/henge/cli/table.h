@@ -9,7 +9,6 @@
 #ifndef TOOLS_HENGE_CLI_TABLE_H
 #define TOOLS_HENGE_CLI_TABLE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 

@@ -4,7 +4,6 @@
 #ifndef TOOLS_HENGE_CLI_VERBS_H
 #define TOOLS_HENGE_CLI_VERBS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 

@@ -71,7 +71,7 @@ void cluster_find_henged(char path_out[PATH_MAX]) {
 }
 
 /* Runs henged in the forked process. */
-static _Noreturn void child_run(const char *log_path, int ready_fd, const char **arguments) {
+[[noreturn]] static void child_run(const char *log_path, int ready_fd, const char **arguments) {
     int null_fd = open("/dev/null", O_RDONLY);
     int log_fd = open(log_path, O_WRONLY | O_CREAT | O_APPEND, 0600);
     if (null_fd < 0 || log_fd < 0 || dup2(null_fd, STDIN_FILENO) < 0 ||

@@ -4,7 +4,6 @@
 #define TOOLS_HENGE_INSPECT_TOP_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 

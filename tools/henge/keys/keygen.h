@@ -6,7 +6,6 @@
 #define TOOLS_HENGE_KEYS_KEYGEN_H
 
 #include <henge/config.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

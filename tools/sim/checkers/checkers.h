@@ -22,7 +22,6 @@
 #define TOOLS_SIM_CHECKERS_CHECKERS_H
 
 #include "tools/sim/checkers/truth/findings.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

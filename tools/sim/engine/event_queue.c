@@ -3,7 +3,6 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "tools/sim/engine/sim_memory.h"
-#include <stdbool.h>
 
 enum { CHILDREN = 4 };
 

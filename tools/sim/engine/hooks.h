@@ -4,7 +4,6 @@
 #ifndef TOOLS_SIM_ENGINE_HOOKS_H
 #define TOOLS_SIM_ENGINE_HOOKS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct host;

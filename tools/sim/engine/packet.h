@@ -2,7 +2,6 @@
 #ifndef TOOLS_SIM_ENGINE_PACKET_H
 #define TOOLS_SIM_ENGINE_PACKET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

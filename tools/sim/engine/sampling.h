@@ -4,7 +4,6 @@
 #define TOOLS_SIM_ENGINE_SAMPLING_H
 
 #include "base/random.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 /* True with probability ppm / 10^6. Draws nothing for 0. */

@@ -16,7 +16,6 @@
 #include "core/node/gossip_node.h"
 #include "henge/config.h"
 #include "membership/rules/profile.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -98,7 +98,7 @@ static void *take(void *context, size_t bytes, size_t alignment, enum henge_memo
         ASSERT(alignment <= POOL_STEP_BYTES);
         return pool_take(bytes);
     }
-    if (alignment <= _Alignof(max_align_t)) {
+    if (alignment <= alignof(max_align_t)) {
         return there(malloc(bytes));
     }
     return there(posix_memalign(&block, alignment, bytes) == 0 ? block : NULL);
@@ -115,7 +115,7 @@ static void release(void *context, void *block, size_t bytes, enum henge_memory_
 
 static void *resize(void *context, void *block, size_t old_bytes, size_t new_bytes,
                     size_t alignment, enum henge_memory_tag tag) {
-    ASSERT(alignment <= _Alignof(max_align_t)); /* memory.h resizes no others */
+    ASSERT(alignment <= alignof(max_align_t)); /* memory.h resizes no others */
     if (!is_pooled(old_bytes, tag) && !is_pooled(new_bytes, tag)) {
         return sim_resized(block, new_bytes);
     }

@@ -19,6 +19,6 @@ void *sim_resized(void *block, size_t bytes);
 void *sim_reserve_one(void *array, size_t count, size_t *capacity, size_t size);
 
 /* Ends the program with SIM_EXIT_ERROR (sim.h). */
-_Noreturn void sim_no_memory(void);
+[[noreturn]] void sim_no_memory(void);
 
 #endif

@@ -7,7 +7,6 @@
 #ifndef TOOLS_SIM_IMPACT_DISTINCT_H
 #define TOOLS_SIM_IMPACT_DISTINCT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { DISTINCT_KEPT = 65536, DISTINCT_CELLS = 2 * DISTINCT_KEPT };

@@ -2,7 +2,6 @@
 #ifndef TOOLS_SIM_IMPACT_MEMBER_SET_H
 #define TOOLS_SIM_IMPACT_MEMBER_SET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,7 +8,6 @@
 #ifndef TOOLS_SIM_IMPACT_REACH_H
 #define TOOLS_SIM_IMPACT_REACH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define REACH_NONE UINT32_MAX

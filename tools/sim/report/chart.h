@@ -3,7 +3,6 @@
 #ifndef TOOLS_SIM_REPORT_CHART_H
 #define TOOLS_SIM_REPORT_CHART_H
 
-#include <stdbool.h>
 #include <stdio.h>
 
 enum text_style { TEXT_HEADING, TEXT_TITLE, TEXT_LEFT, TEXT_CENTER, TEXT_RIGHT, TEXT_WARNING };

@@ -4,7 +4,7 @@
 /* A body that does not fit in its parcel costs an allocation. So parcels get twice the size that
  * they are charged, while less than this fraction of their budget is used. */
 enum { ROOMY_DIVISOR = 16 };
-_Static_assert(sizeof(struct parcel) <= PARCEL_BYTES * 5 / 8, "small operations must fit");
+static_assert(sizeof(struct parcel) <= PARCEL_BYTES * 5 / 8, "small operations must fit");
 
 /* Bodies are admitted until those for one recipient occupy this fraction of memory_bytes_max, so a
  * blocked shard delays only its own. Answers get more, so that requests do not block them. */

@@ -68,7 +68,7 @@ struct call {
 };
 
 enum { CALL_BYTES = 128 }; /* what the pool allocates for one */
-_Static_assert(sizeof(struct call) <= CALL_BYTES, "a call exceeds its charge");
+static_assert(sizeof(struct call) <= CALL_BYTES, "a call exceeds its charge");
 
 /* Wraps a request on its way to or from a relay. */
 struct envelope {

@@ -8,7 +8,6 @@
 #ifndef REPLICATION_LIB_REPLICA_RULES_BUDGETS_H
 #define REPLICATION_LIB_REPLICA_RULES_BUDGETS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -17,7 +17,6 @@
 
 #include "base/clock.h"
 #include "base/min_max.h"
-#include <stdbool.h>
 
 /* The surcharge is in parts of a step, and reaches a whole one when garbage is this overdue. */
 enum { STEP_PARTS = 64 };

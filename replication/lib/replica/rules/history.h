@@ -13,7 +13,6 @@
 #define REPLICATION_LIB_REPLICA_RULES_HISTORY_H
 
 #include "base/bytes.h"
-#include <stdbool.h>
 
 enum { HISTORY_RUNS = 64, RECEIPT_BYTES = 32 };
 

@@ -25,7 +25,6 @@
 #define REPLICATION_LIB_REPLICA_RULES_LAG_JUDGE_H
 
 #include "base/clock.h"
-#include <stdbool.h>
 
 /* The shards of a member share its disk and its link, so these are about all of them. */
 struct strain {

@@ -8,7 +8,6 @@
 #define REPLICATION_LIB_REPLICA_RULES_LEDGER_H
 
 #include "base/clock.h"
-#include <stdbool.h>
 
 enum { LEDGER_PERIODS = 1024 };
 

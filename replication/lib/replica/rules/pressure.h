@@ -8,7 +8,6 @@
 #define REPLICATION_LIB_REPLICA_RULES_PRESSURE_H
 
 #include "base/clock.h"
-#include <stdbool.h>
 
 #define PRESSURE_NS (60 * NS_PER_S)
 

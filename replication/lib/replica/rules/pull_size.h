@@ -7,7 +7,6 @@
 #define REPLICATION_LIB_REPLICA_RULES_PULL_SIZE_H
 
 #include "base/min_max.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { PULL_KEYS_BYTES_MIN = 256, PULL_SLACK_BYTES = 4 << 10 };

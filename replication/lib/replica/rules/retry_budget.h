@@ -8,7 +8,6 @@
 
 #include "base/clock.h"
 #include "base/min_max.h"
-#include <stdbool.h>
 
 enum { COMMITS_PER_RETRY = 32, SAVED_RETRIES_MAX = 256 };
 #define RETRY_QUIET_NS (3 * NS_PER_S) /* after which an overload is considered over */

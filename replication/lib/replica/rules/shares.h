@@ -11,7 +11,6 @@
 #define REPLICATION_LIB_REPLICA_RULES_SHARES_H
 
 #include "base/clock.h"
-#include <stdbool.h>
 
 /* In order of priority. */
 enum task_class {

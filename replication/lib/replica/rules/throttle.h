@@ -4,7 +4,6 @@
 #define REPLICATION_LIB_REPLICA_RULES_THROTTLE_H
 
 #include "base/clock.h"
-#include <stdbool.h>
 
 enum { LATENCY_LEVELS = 64 };
 

@@ -10,7 +10,6 @@
 #ifndef REPLICATION_LIB_REPLICA_RULES_VOTES_H
 #define REPLICATION_LIB_REPLICA_RULES_VOTES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Each set has a bit for each owner. */

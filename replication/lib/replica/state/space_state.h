@@ -3,7 +3,6 @@
 #define REPLICATION_LIB_REPLICA_STATE_SPACE_STATE_H
 
 #include "core/node/counters.h"
-#include <stdbool.h>
 
 enum space_level { SPACE_AMPLE = 0, SPACE_NEARLY_FULL, SPACE_SHORT, SPACE_FULL, SPACE_EXHAUSTED };
 

@@ -349,7 +349,7 @@ struct henge_shard {
     struct announcements announcements;
     struct issuer issuer;
 
-    _Alignas(CACHE_LINE_BYTES) struct handoff handoff;
+    alignas(CACHE_LINE_BYTES) struct handoff handoff;
 };
 
 struct last_change {
@@ -432,8 +432,8 @@ struct henge_replica {
     struct list_link orders;
     uint64_t orders_issued;
 
-    _Alignas(CACHE_LINE_BYTES) struct scan_budget scan_budget;
-    _Alignas(CACHE_LINE_BYTES) struct memory memory;
+    alignas(CACHE_LINE_BYTES) struct scan_budget scan_budget;
+    alignas(CACHE_LINE_BYTES) struct memory memory;
     struct local_member member;
 };
 

@@ -51,7 +51,7 @@ struct henge_storage_call {
     size_t unreserved_bytes; /* its part of storage.unreserved_bytes */
     struct listing *listing; /* of a scan */
     struct henge_record key; /* of a get; key_bytes is the size of `bytes` in any call */
-    _Alignas(struct listing) uint8_t bytes[]; /* the key, or the listing and its bounds */
+    alignas(struct listing) uint8_t bytes[]; /* the key, or the listing and its bounds */
 };
 
 /* These return NULL if out of memory. Otherwise `ended` is called by a later storage_complete.

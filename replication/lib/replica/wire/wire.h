@@ -114,7 +114,7 @@ struct wire_record_header {
     uint32_t key_bytes, value_bytes;
 };
 
-_Static_assert(sizeof(struct wire_record_header) == WIRE_RECORD_HEADER_BYTES, "it has no padding");
+static_assert(sizeof(struct wire_record_header) == WIRE_RECORD_HEADER_BYTES, "it has no padding");
 
 /* Writes all of a record but its key and its value, which `tail` follows. */
 static inline void wire_frame_record(uint8_t *bytes, const struct henge_record *record,

@@ -7,7 +7,6 @@
 #define REPLICATION_LIB_STORES_NETWORK_CREDENTIAL_FILE_H
 
 #include <henge/config.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { STORE_SECRET_BYTES = 8192 };

@@ -6,7 +6,6 @@
 
 #define CURL_DISABLE_TYPECHECK
 #include <curl/curl.h>
-#include <stdbool.h>
 
 #define LIBCURL_FUNCTIONS(X)                                                                       \
     X(global_init)                                                                                 \
@@ -25,7 +24,7 @@
     X(slist_append)                                                                                \
     X(slist_free_all)
 
-#define LIBCURL_POINTER(name) __typeof__(curl_##name) *name;
+#define LIBCURL_POINTER(name) typeof(curl_##name) *name;
 
 struct libcurl {
     LIBCURL_FUNCTIONS(LIBCURL_POINTER)

@@ -3,7 +3,6 @@
 #ifndef REPLICATION_SERVERS_FRONTEND_ACCESS_SECRET_FILE_H
 #define REPLICATION_SERVERS_FRONTEND_ACCESS_SECRET_FILE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct secret_file {

@@ -8,7 +8,6 @@
 
 #include "replication/servers/frontend/access/tls_files.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -2,7 +2,6 @@
 #ifndef REPLICATION_SERVERS_FRONTEND_ACCESS_TLS_FILES_H
 #define REPLICATION_SERVERS_FRONTEND_ACCESS_TLS_FILES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* PEM files. If client_ca_file is not empty, clients must present a certificate that it signed. */

@@ -37,7 +37,7 @@ static struct result result_of(enum operation_kind kind, const struct henge_resu
                            .value = {result->value, result->value_bytes}};
 }
 
-static _Thread_local size_t in_flight; /* on this thread's shard */
+static thread_local size_t in_flight; /* on this thread's shard */
 
 static void finish(struct submission *submission, const struct result *result) {
     submission->ticket = NULL;

@@ -19,6 +19,7 @@
 #include "replication/servers/frontend/routing/moves.h"
 #include "replication/servers/frontend/routing/routing.h"
 
+#include <stdckdint.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -49,8 +50,7 @@ static bool parse_cursor(struct slice text, uint64_t *hash_out) {
     uint64_t cursor = 0;
     for (size_t i = 0; i < text.size; i++) {
         const unsigned digit = (unsigned)(text.bytes[i] - '0');
-        if (digit > 9 || __builtin_mul_overflow(cursor, 10, &cursor) ||
-            __builtin_add_overflow(cursor, digit, &cursor)) {
+        if (digit > 9 || ckd_mul(&cursor, cursor, 10) || ckd_add(&cursor, cursor, digit)) {
             return false;
         }
     }

@@ -6,7 +6,6 @@
 #ifndef REPLICATION_SERVERS_FRONTEND_CONNECTIONS_NEWCOMERS_H
 #define REPLICATION_SERVERS_FRONTEND_CONNECTIONS_NEWCOMERS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/queue.h>
 

@@ -2,7 +2,6 @@
 #ifndef REPLICATION_SERVERS_FRONTEND_CONNECTIONS_WATCH_H
 #define REPLICATION_SERVERS_FRONTEND_CONNECTIONS_WATCH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The owner of a descriptor embeds it in its own struct. Later events of the same wait may refer to

@@ -8,7 +8,6 @@
 #ifndef REPLICATION_SERVERS_FRONTEND_PROCESS_DISMISSAL_H
 #define REPLICATION_SERVERS_FRONTEND_PROCESS_DISMISSAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Call it for each worker before any of them runs. Returns false if out of descriptors. */

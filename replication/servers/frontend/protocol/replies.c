@@ -40,7 +40,7 @@ static const char *const errors[] = {
     [NO_MEMORY_IN_DOUBT] = "-OOM no memory for the reply; the change may have happened"};
 
 /* The last reply that was retracted. Reusing it saves an allocation for each rejected command. */
-static _Thread_local struct reply *spare;
+static thread_local struct reply *spare;
 
 void replies_recount(struct reply *reply) {
     reply->queue->held += reply->size + reply->text.room - reply->counted;

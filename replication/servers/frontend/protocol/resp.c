@@ -1,6 +1,7 @@
 /* resp.c - the Redis protocol. RESP3 differs from RESP2 only in how kv writes nulls and maps. */
 #include "replication/servers/frontend/frontend.h"
 
+#include <stdckdint.h>
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -301,8 +302,8 @@ bool resp_parse_integer(struct slice text, int64_t *number_out) {
     }
     for (size_t i = is_negative; i < text.size; i++) {
         const int digit = text.bytes[i] - '0';
-        if (digit < 0 || digit > 9 || __builtin_mul_overflow(number, 10, &number) ||
-            __builtin_add_overflow(number, is_negative ? -digit : digit, &number)) {
+        if (digit < 0 || digit > 9 || ckd_mul(&number, number, 10) ||
+            ckd_add(&number, number, is_negative ? -digit : digit)) {
             return false;
         }
     }
@@ -331,7 +332,7 @@ int resp_shown_size(struct slice name) {
 }
 
 const char *resp_unsupported_option(struct slice name) {
-    static _Thread_local char error[RESP_ERROR_BYTES];
+    static thread_local char error[RESP_ERROR_BYTES];
     snprintf(error, sizeof(error), "-ERR syntax error: unsupported option '%.*s'",
              resp_shown_size(name), name.bytes);
     return error;

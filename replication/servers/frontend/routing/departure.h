@@ -8,7 +8,6 @@
 #ifndef REPLICATION_SERVERS_FRONTEND_ROUTING_DEPARTURE_H
 #define REPLICATION_SERVERS_FRONTEND_ROUTING_DEPARTURE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 bool departure_may_stop(void *context); /* as in struct henge_replica_options */

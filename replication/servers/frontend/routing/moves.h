@@ -5,7 +5,6 @@
 #define REPLICATION_SERVERS_FRONTEND_ROUTING_MOVES_H
 
 #include <henge/reader.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Clients have this long to fetch a new table. A longer time costs more duplicates in SCAN. */

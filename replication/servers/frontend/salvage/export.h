@@ -26,7 +26,7 @@ void export_note_damage(struct exporter *exporter, const char *directory, const 
 /* A missing file is empty. Any other error ends the command. */
 struct file_image export_load(struct exporter *exporter, const char *directory, const char *name);
 /* Removes the output, and exits. */
-_Noreturn void export_fail(struct exporter *exporter, const char *path, const char *problem);
+[[noreturn]] void export_fail(struct exporter *exporter, const char *path, const char *problem);
 
 #define EXPORT_IN_USE "a server is using it; stop that first"
 

@@ -11,7 +11,7 @@
 
 enum { INTERVAL_NS = 25 * 1000, READING_AGE_NS_MAX = 1000 * 1000, EACH_NS_MAX = 25 * 1000 * 1000 };
 
-static _Thread_local struct {
+static thread_local struct {
     uint64_t cpu_ns, read_ns; /* the last reading, and when it was taken */
     uint64_t charged_ns;      /* up to when the script has been charged */
     uint64_t used_ns;

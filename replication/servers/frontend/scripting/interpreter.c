@@ -16,7 +16,7 @@ enum { GLOBALS = 1, COMPILED /* maps a source to its function */, KEYS_NAME, ARG
 enum { REPL_ALL = 3 };
 enum { RUNNER = 1 }; /* its index in the registry */
 
-static _Thread_local struct {
+static thread_local struct {
     const struct script_call *call; /* without `execute`, the script is only compiled */
     struct buffer *reply;
     struct buffer command_reply;

@@ -159,7 +159,7 @@ static int string_rep(lua_State *lua) {
     return 1;
 }
 
-static _Thread_local unsigned short random_state[3]; /* Lua's is shared by the process */
+static thread_local unsigned short random_state[3]; /* Lua's is shared by the process */
 
 void library_seed(uint32_t seed) {
     random_state[0] = 0x330e; /* like srand48 */
@@ -193,7 +193,7 @@ static int reject_write(lua_State *lua) {
 
 /* The script may have been written for a module that kv lacks, so it must not be half applied. */
 static int reject_unknown_global(lua_State *lua) {
-    static _Thread_local char error[RESP_ERROR_BYTES];
+    static thread_local char error[RESP_ERROR_BYTES];
     struct slice name = {"", 0};
     if (lua_isstring(lua, 2)) {
         name.bytes = lua_tolstring(lua, 2, &name.size);

@@ -4,6 +4,7 @@
 
 #include "replication/servers/frontend/scripting/sandbox.h"
 
+#include <stddef.h>
 #include <ctype.h>
 #include <lauxlib.h>
 #include <string.h>
@@ -65,9 +66,9 @@ struct compiler {
     size_t repetitions;
 };
 
-static _Noreturn void reject(const struct compiler *compiler, const char *problem) {
+[[noreturn]] static void reject(const struct compiler *compiler, const char *problem) {
     luaL_error(compiler->lua, "%s", problem);
-    __builtin_unreachable();
+    unreachable();
 }
 
 static void require(const struct compiler *compiler, bool condition, const char *problem) {

@@ -22,7 +22,7 @@ enum {
     STEPS_PER_CHECK = 8
 };
 
-static _Thread_local struct {
+static thread_local struct {
     lua_State *lua;
     void *allocations[ALLOCATIONS_MAX];
     unsigned steps;

@@ -23,7 +23,7 @@ enum {
     INSTRUCTIONS_PER_CHECK = 16
 };
 
-static _Thread_local struct sandbox {
+static thread_local struct sandbox {
     lua_State *lua;
     lua_CFunction prepare;
     size_t bytes;

@@ -18,6 +18,6 @@ size_t sandbox_unused_bytes(void); /* of the limit on memory */
 
 /* Records a failure, unless there is one. `error` must remain valid after sandbox_leave. */
 void sandbox_note_failure(const char *error);
-_Noreturn void sandbox_fail(lua_State *lua, const char *error); /* also unwinds the script */
+[[noreturn]] void sandbox_fail(lua_State *lua, const char *error); /* also unwinds the script */
 void sandbox_check(lua_State *lua); /* unwinds it if it has failed, or is out of time */
 #endif

@@ -3,7 +3,7 @@
 
 enum { QUANTUM_NS = 5 * 1000 * 1000, ITERATION_NS = 10 * QUANTUM_NS };
 
-static _Thread_local struct {
+static thread_local struct {
     uint64_t round, iteration_ns;
     struct share {
         uint64_t round, used_ns;

@@ -9,7 +9,6 @@
 #ifndef REPLICATION_SERVERS_FRONTEND_SCRIPTING_SHARES_H
 #define REPLICATION_SERVERS_FRONTEND_SCRIPTING_SHARES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 void shares_begin_iteration(void);

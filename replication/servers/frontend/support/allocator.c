@@ -6,7 +6,6 @@
  * background thread returns them, instead of a thread that serves requests. */
 #include "replication/servers/frontend/support/allocator.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -14,7 +14,7 @@ enum {
     RESERVE_BLOCK_BYTES = 1024 * 1024
 };
 
-static _Thread_local size_t total;
+static thread_local size_t total;
 
 /* The process's reserve is never written to, so it occupies no physical memory. */
 static pthread_mutex_t reserve_lock = PTHREAD_MUTEX_INITIALIZER;

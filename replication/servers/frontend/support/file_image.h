@@ -2,7 +2,6 @@
 #ifndef REPLICATION_SERVERS_FRONTEND_SUPPORT_FILE_IMAGE_H
 #define REPLICATION_SERVERS_FRONTEND_SUPPORT_FILE_IMAGE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct file_image {

@@ -13,7 +13,7 @@ enum { NEW_LOAD = 3, FULL_LOAD = 6 };
 enum { CREDIT_PER_RECORD = 32, CREDIT_MIN = 2048, CREDIT_MAX = 16384 };
 enum { BYTES_PER_CREDIT = 128 }; /* of a value that the scan has to read, which costs extra */
 
-_Static_assert(SIZES_VALUE_MAX - SIZE_UNKNOWN == SIZE_MASK, "the sizes fill their field");
+static_assert(SIZES_VALUE_MAX - SIZE_UNKNOWN == SIZE_MASK, "the sizes fill their field");
 
 struct size_set {
     uint64_t entries[WAYS]; /* one cache line */

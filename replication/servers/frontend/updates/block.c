@@ -26,7 +26,7 @@ struct block {
 static const char not_understood[] = "-ERR this member cannot run the block; nothing was changed";
 
 void block_write_header(struct buffer *out, unsigned flags, size_t client_id) {
-    static _Thread_local uint32_t seed, first_tag;
+    static thread_local uint32_t seed, first_tag;
     if (seed == 0) {
         seed = (uint32_t)wall_ns();
         first_tag = seed >> 16; /* all threads have the same IDs for their clients */
@@ -190,7 +190,7 @@ bool block_supports(struct slice name) {
 /* --- Scripts --- */
 static const char *run_for_script(void *context, const struct command *command,
                                   struct buffer *out) {
-    static _Thread_local char error[RESP_ERROR_BYTES];
+    static thread_local char error[RESP_ERROR_BYTES];
     struct block *block = context;
     struct draft *draft = block->draft;
     const char *const before = draft != NULL ? draft->value.bytes : NULL;
@@ -268,7 +268,7 @@ static const char *run_command(struct block *block, const struct command *comman
 
 static const char *run_commands(struct block *block, struct slice rest, size_t *count_out,
                                 struct buffer *out) {
-    static _Thread_local struct slice *arguments;
+    static thread_local struct slice *arguments;
     const char *failure = NULL;
     if (arguments == NULL) { /* only the pages that commands have needed become resident */
         arguments = allocate_uninitialized(RESP_ARGUMENTS_MAX * sizeof(*arguments));
@@ -320,7 +320,7 @@ static const char *run(struct block *block, struct slice encoded, struct buffer 
 }
 
 enum update_code block_update(struct henge_update *update) {
-    static _Thread_local struct buffer reply;
+    static thread_local struct buffer reply;
     const struct slice encoded = {update->argument, update->argument_bytes};
     if (!block_may_run(encoded)) {
         henge_update_postpone(update);

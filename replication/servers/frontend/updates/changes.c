@@ -1,6 +1,7 @@
 /* changes.c - see changes.h. */
 #include "replication/servers/frontend/updates/changes.h"
 
+#include <stdckdint.h>
 #include <endian.h>
 #include <string.h>
 
@@ -27,7 +28,7 @@ enum update_code change_increment(struct draft *draft, int64_t amount, struct sl
     if (draft->value.bytes != NULL && !resp_parse_integer(draft->value, &number)) {
         return CODE_NOT_AN_INTEGER;
     }
-    if (__builtin_add_overflow(number, amount, &number)) {
+    if (ckd_add(&number, number, amount)) {
         return CODE_WOULD_OVERFLOW;
     }
     *reply_out = resp_format_integer(number, draft->digits);
@@ -89,7 +90,7 @@ static uint64_t deadline_of(const struct change *change, uint64_t now_ms) {
     if (change->expiry != EXPIRE_IN && change->expiry != EXPIRE_AT) {
         return 0;
     }
-    if (__builtin_add_overflow(base_ms, change->time_ms, &deadline_ms)) {
+    if (ckd_add(&deadline_ms, base_ms, change->time_ms)) {
         return INT64_MAX;
     }
     return deadline_ms > 0 ? (uint64_t)deadline_ms : 1;

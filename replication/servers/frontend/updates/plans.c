@@ -1,6 +1,7 @@
 /* plans.c - see plans.h. A command uses the simplest kind of operation that can express it, so
  * that it works in gossip mode whenever possible. */
 #include "replication/servers/frontend/updates/plans.h"
+#include <stdckdint.h>
 
 #include "replication/servers/frontend/support/clock.h"
 
@@ -61,7 +62,7 @@ static const char *parse_time(struct slice text, int64_t unit_ms, int64_t least,
     if (!resp_parse_integer(text, &number)) {
         return NOT_AN_INTEGER_ERROR;
     }
-    if (number < least || __builtin_mul_overflow(number, unit_ms, &change->time_ms) ||
+    if (number < least || ckd_mul(&change->time_ms, number, unit_ms) ||
         (change->expiry == EXPIRE_IN &&
          change->time_ms > INT64_MAX - (int64_t)(wall_ns() / 1000000))) {
         return "-ERR invalid expire time";

@@ -3,7 +3,7 @@
 #include "henge/transfers.h"
 
 /* The linker defines these names. NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*) */
-__typeof__(henge_transfers_create) __real_henge_transfers_create, __wrap_henge_transfers_create;
+typeof(henge_transfers_create) __real_henge_transfers_create, __wrap_henge_transfers_create;
 
 enum henge_status __wrap_henge_transfers_create(struct henge_node *node,
                                                 const struct henge_transfers_options *options,

@@ -7,8 +7,8 @@
 
 /* The linker defines these names. NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*) */
 #pragma GCC visibility push(default) /* libhenge-admin calls the wrapped functions too */
-__typeof__(henge_ring_hash) __real_henge_ring_hash, __wrap_henge_ring_hash;
-__typeof__(henge_topology_next) __real_henge_topology_next, __wrap_henge_topology_next;
+typeof(henge_ring_hash) __real_henge_ring_hash, __wrap_henge_ring_hash;
+typeof(henge_topology_next) __real_henge_topology_next, __wrap_henge_topology_next;
 #pragma GCC visibility pop
 
 uint64_t __wrap_henge_ring_hash(const void *key, size_t size) {

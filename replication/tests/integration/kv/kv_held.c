@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-__typeof__(departure_may_stop) __real_departure_may_stop, __wrap_departure_may_stop;
+typeof(departure_may_stop) __real_departure_may_stop, __wrap_departure_may_stop;
 #pragma GCC visibility push(default)
-__typeof__(henge_replica_stop) __real_henge_replica_stop, __wrap_henge_replica_stop;
+typeof(henge_replica_stop) __real_henge_replica_stop, __wrap_henge_replica_stop;
 #pragma GCC visibility pop
 
 bool __wrap_departure_may_stop(void *context) {

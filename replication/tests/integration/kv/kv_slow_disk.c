@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 /* The linker defines these names. NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*) */
-__typeof__(mdb_txn_commit) __real_mdb_txn_commit, __wrap_mdb_txn_commit;
+typeof(mdb_txn_commit) __real_mdb_txn_commit, __wrap_mdb_txn_commit;
 ssize_t __real_pwrite(int fd, const void *bytes, size_t size, off_t offset);
 /* Visible, because the linker also finds calls of the sanitizers' shared library. */
 __attribute__((visibility("default"))) ssize_t __wrap_pwrite(int fd, const void *bytes, size_t size,

@@ -6,7 +6,7 @@
 #include "henge/primary.h"
 
 /* The linker defines this name. NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*) */
-__typeof__(henge_view_admit) __wrap_henge_view_admit;
+typeof(henge_view_admit) __wrap_henge_view_admit;
 
 enum henge_status __wrap_henge_view_admit(const struct henge_view *view, uint64_t hash,
                                           uint32_t sender, uint64_t epoch) {

@@ -34,14 +34,14 @@ static size_t record_bytes; /* of every record with a value; 0: they vary */
 static bool underestimates;
 static uint64_t estimated_bytes;
 
-static _Noreturn void give_up(int line) {
+[[noreturn]] static void give_up(int line) {
     printf("store_damage.c:%d: failed with seed %ld\n", line, run_seed);
     fflush(stdout);
     _exit(WRONG);
 }
 
 /* The linker defines these names. NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*) */
-__typeof__(mdb_txn_commit) __real_mdb_txn_commit, __wrap_mdb_txn_commit;
+typeof(mdb_txn_commit) __real_mdb_txn_commit, __wrap_mdb_txn_commit;
 
 int __wrap_mdb_txn_commit(MDB_txn *transaction) {
     if (commits_left-- == 0) {
@@ -50,7 +50,7 @@ int __wrap_mdb_txn_commit(MDB_txn *transaction) {
     return __real_mdb_txn_commit(transaction);
 }
 
-__typeof__(chain_estimate) __real_chain_estimate, __wrap_chain_estimate;
+typeof(chain_estimate) __real_chain_estimate, __wrap_chain_estimate;
 
 struct growth __wrap_chain_estimate(struct chain *chain, uint64_t limit) {
     struct growth growth = __real_chain_estimate(chain, limit);

@@ -45,13 +45,13 @@ static void fail(const char *condition, int line) {
 }
 
 /* --- Faults. The linker defines the names. NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*) */
-__typeof__(mdb_txn_commit) __real_mdb_txn_commit, __wrap_mdb_txn_commit;
-__typeof__(henge_ring_hash) __real_henge_ring_hash, __wrap_henge_ring_hash;
+typeof(mdb_txn_commit) __real_mdb_txn_commit, __wrap_mdb_txn_commit;
+typeof(henge_ring_hash) __real_henge_ring_hash, __wrap_henge_ring_hash;
 ssize_t __real_pwrite(int fd, const void *bytes, size_t size, off_t offset);
 __attribute__((visibility("default"))) ssize_t __wrap_pwrite(int fd, const void *bytes, size_t size,
                                                              off_t offset);
-__typeof__(pread) __real_pread;
-__attribute__((visibility("default"))) __typeof__(pread) __wrap_pread;
+typeof(pread) __real_pread;
+__attribute__((visibility("default"))) typeof(pread) __wrap_pread;
 
 static off_t size_of(const char *name, bool counts_holes) {
     struct stat file;

@@ -5,7 +5,6 @@
 #ifndef REPLICATION_TESTS_INTEGRATION_ROCKS_BAD_SECTORS_H
 #define REPLICATION_TESTS_INTEGRATION_ROCKS_BAD_SECTORS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Spoils the pages that have these bytes. Returns false if that would be too many. */

@@ -19,7 +19,6 @@
 
 #include "replication/tests/model/recovery/variants.h"
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -55,7 +55,7 @@ static bool garbles;
 static uint32_t forwards;
 
 /* The linker's --wrap option dictates these names. */
-__typeof__(messenger_request_parts) __real_messenger_request_parts, __wrap_messenger_request_parts;
+typeof(messenger_request_parts) __real_messenger_request_parts, __wrap_messenger_request_parts;
 
 /* Counts the FORWARDs, and may turn a COMPARE into a kind that its receiver does not know. */
 enum henge_status __wrap_messenger_request_parts(struct henge_messenger *messenger, bool is_ordered,

@@ -66,7 +66,7 @@ static enum henge_status fill(struct memory *memory, const struct topology_recor
     const struct topology_table *current = &record->tables[HENGE_RING_CURRENT];
     const size_t replicas = record->replicas;
     bool is_replacement = map_ids(record, work->index_of_id);
-    _Static_assert(PARTITION_NO_OWNER == 0xffff, "can be written with memset");
+    static_assert(PARTITION_NO_OWNER == 0xffff, "can be written with memset");
     memset(work->rows, 0xff, next->partitions * replicas * sizeof(*work->rows));
     for (size_t partition = 0; partition < current->partitions; partition++) {
         for (size_t rank = 0; rank < current->width; rank++) {

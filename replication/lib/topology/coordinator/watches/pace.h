@@ -8,7 +8,6 @@
 #ifndef REPLICATION_LIB_TOPOLOGY_COORDINATOR_WATCHES_PACE_H
 #define REPLICATION_LIB_TOPOLOGY_COORDINATOR_WATCHES_PACE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* One receiver. All zero before its first step. Amounts are fractions of all hashes. */

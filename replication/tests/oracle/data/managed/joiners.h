@@ -6,8 +6,6 @@
 #ifndef REPLICATION_TESTS_ORACLE_DATA_MANAGED_JOINERS_H
 #define REPLICATION_TESTS_ORACLE_DATA_MANAGED_JOINERS_H
 
-#include <stdbool.h>
-
 /* Needs a converged cluster, and leaves one. Returns false if any check has failed. */
 bool managed_survives_dead_joiners(void);
 

@@ -7,8 +7,6 @@
 #ifndef REPLICATION_TESTS_ORACLE_DATA_MANAGED_LIVENESS_H
 #define REPLICATION_TESTS_ORACLE_DATA_MANAGED_LIVENESS_H
 
-#include <stdbool.h>
-
 /* Runs until all of that holds. Returns false if any check has failed so far. */
 bool managed_converge(void);
 /* The same, without reading and writing the keys. */

@@ -5,8 +5,6 @@
 #ifndef REPLICATION_TESTS_ORACLE_DATA_MANAGED_SCENARIO_H
 #define REPLICATION_TESTS_ORACLE_DATA_MANAGED_SCENARIO_H
 
-#include <stdbool.h>
-
 /* Records what fails in `failures` (trace.h). */
 void managed_scenario_run(void);
 

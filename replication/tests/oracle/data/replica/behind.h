@@ -6,8 +6,6 @@
 #ifndef REPLICATION_TESTS_ORACLE_DATA_REPLICA_BEHIND_H
 #define REPLICATION_TESTS_ORACLE_DATA_REPLICA_BEHIND_H
 
-#include <stdbool.h>
-
 /* Returns whether the load exceeds the capacity, some members are reported to be behind, and each
  * of them has lacked a version for 10 s that a majority has. Call it periodically. */
 bool behind_is_due_to_overload(void);

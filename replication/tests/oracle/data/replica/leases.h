@@ -3,7 +3,6 @@
 #ifndef REPLICATION_TESTS_ORACLE_DATA_REPLICA_LEASES_H
 #define REPLICATION_TESTS_ORACLE_DATA_REPLICA_LEASES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Turns leases on. Every process gets its own duration, which may be 0, and every host a clock that

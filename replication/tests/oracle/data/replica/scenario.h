@@ -8,8 +8,6 @@
 #ifndef REPLICATION_TESTS_ORACLE_DATA_REPLICA_SCENARIO_H
 #define REPLICATION_TESTS_ORACLE_DATA_REPLICA_SCENARIO_H
 
-#include <stdbool.h>
-
 /* Selects a scenario of directed.c or leases.c. Returns false if there is none of this name. */
 bool replica_scenario_direct(const char *name);
 /* Turns on read leases, which the scenarios of leases.h always have. */

@@ -4,8 +4,6 @@
 #ifndef REPLICATION_TESTS_ORACLE_DATA_REPLICA_SLOWNESS_H
 #define REPLICATION_TESTS_ORACLE_DATA_REPLICA_SLOWNESS_H
 
-#include <stdbool.h>
-
 void one_slow_link(void);
 void one_slow_link_with_reads(void);
 void one_slow_disk(void);
