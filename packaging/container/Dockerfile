@@ -1,10 +1,16 @@
 # Build from the repository root:  docker build -f packaging/container/Dockerfile -t henge .
 ARG BASE=debian:bookworm-slim
 
+# Debian's stable releases lack GCC 16 and CMake 4.4, so the build uses their Clang and conda-forge's CMake.
+FROM mambaorg/micromamba:2 AS cmake
+RUN micromamba create -y -p /opt/conda/envs/cmake -c conda-forge cmake=4.4
+
 FROM $BASE AS build
+COPY --from=cmake /opt/conda/envs/cmake/ /opt/conda/envs/cmake/
+ENV CC=clang-22 PATH=$PATH:/opt/conda/envs/cmake/bin
 WORKDIR /src
 COPY tools/setup tools/common.sh tools/
-RUN tools/setup
+RUN apt-get update && apt-get install -y --no-install-recommends $CC && tools/setup
 COPY . .
 RUN cmake --preset release -DHENGE_TESTS=OFF -DHENGE_LTO=OFF "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O2 -DNDEBUG" && \
     cmake --build build/release --target henged henge henge_http

@@ -81,7 +81,8 @@ class Replay:
     def __init__(self, build):
         self.build_directory, self.images, self.cache = build, {}, {}
         self.context, self.stand_ins = new_directory(), new_directory()
-        for program in ("stand-ins/apt-get", "stand-ins/cmake", "stand-ins/useradd"):
+        for program in ("stand-ins/apt-get", "stand-ins/cmake", "stand-ins/micromamba",
+                        "stand-ins/useradd"):
             shutil.copy(HERE / program, self.stand_ins)
         ignored = [f"--exclude=./{name}" for name in (ROOT / ".dockerignore").read_text().split()]
         archive = subprocess.check_output(["tar", "-C", ROOT, *ignored, "-c", "."])
