@@ -136,6 +136,10 @@ add_compile_options(-fno-omit-frame-pointer)
 # Otherwise GCC's {0} clears only the first member of a union, which need not be its largest.
 add_compile_options($<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=unions>)
 
+# Toolchains differ in these defaults. A program must not depend on a library of which it uses only
+# the headers, and LD_LIBRARY_PATH must override its own library path.
+add_link_options(LINKER:--as-needed LINKER:--enable-new-dtags)
+
 # So a program that is linked with --gc-sections keeps only the functions that it can reach.
 add_compile_options(-ffunction-sections)
 

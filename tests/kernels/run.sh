@@ -61,7 +61,8 @@ build_initramfs() { # PROGRAM...
     cp "$here/guest.sh" "$root/init"
     cp "$@" "$root/bin"
     # ldd does not list the libraries that are loaded at run time, and fails for a static BusyBox.
-    mapfile -t loaded < <(ldconfig -p | awk '/lib(gcrypt|gcc_s)[.]so[.].*x86-64/ { print $NF }')
+    # If a library is installed twice, the loader takes the first.
+    mapfile -t loaded < <(ldconfig -p | awk '/lib(gcrypt|gcc_s)[.]so[.].*x86-64/ && !seen[$1]++ { print $NF }')
     { ldd "$@" "${loaded[@]}" 2>/dev/null || true; } | sed -n 's|^[^/]*\(/.*\) (0x.*|\1|p' | sort -u |
         xargs -I {} cp -f {} "$root/lib64"
     cp -f "${loaded[@]}" "$root/lib64"
