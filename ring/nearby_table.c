@@ -17,6 +17,7 @@ static inline bool is_nearby(const struct endpoint_lookup *lookup, uint16_t slot
 
 uint64_t nearby_table_digest(const struct endpoint_lookup *lookup) {
     uint64_t digest = 0;
+    /* A ring has fewer than 2^16 slots. NOLINTNEXTLINE(bugprone-too-small-loop-variable) */
     for (uint16_t slot = 0; slot < lookup->ring->slots_count; slot++) {
         digest += is_listed(lookup, slot) ? hash64_pair(slot, is_nearby(lookup, slot)) : 0;
     }

@@ -221,7 +221,7 @@ static void print_rows(size_t rounds, size_t threads, bool json) {
     struct report_row rows[ROWS_MAX];
     size_t count = 0;
     for (size_t load = 0; load < LOADS; load++) {
-        for (unsigned i = 0; i < METRICS * CARRIERS && is_selected(load, threads); i++) {
+        for (unsigned i = 0; i < (unsigned)METRICS * CARRIERS && is_selected(load, threads); i++) {
             rows[count++] = row_of(load, i / CARRIERS, i % CARRIERS, rounds);
         }
     }

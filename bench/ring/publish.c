@@ -42,7 +42,7 @@ static double publish_us(struct route_node *router, enum change change, size_t r
 /* The nodes do not alternate, because building a table would evict the other node's caches. */
 static void measure(struct route_node routers[NODES], size_t members, size_t rounds, bool json) {
     static double samples[ROUNDS_MAX];
-    struct report_row rows[NODES * CHANGES];
+    struct report_row rows[(size_t)NODES * CHANGES];
     for (size_t node = 0; node < NODES; node++) {
         for (enum change change = SAME_RING; change < CHANGES; change++) {
             for (size_t round = 0; round < rounds; round++) {

@@ -141,7 +141,7 @@ static void measure(void) {
 }
 
 static void print(bool json) {
-    enum { ROWS_MAX = PERIODS * RESULTS * RCU_SCHEMES_MAX };
+    enum { ROWS_MAX = (int)PERIODS * RESULTS * RCU_SCHEMES_MAX };
     static const char *const periods[PERIODS] = {"quiet", "replaced"};
     static const char *const results[RESULTS] = {"mean", "p99", "swaps"};
     static char names[ROWS_MAX][64];

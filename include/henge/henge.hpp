@@ -122,7 +122,7 @@ class runtime {
     static void write(void *self, henge_log_level level, const char *line) noexcept {
         try {
             static_cast<runtime *>(self)->given.log(level, line);
-        } catch (...) { /* there is nowhere to report it */
+        } catch (...) { /* There is nowhere to report it. NOLINT(bugprone-empty-catch) */
         }
     }
     static void *allocate(void *from, size_t bytes, size_t alignment,

@@ -21,6 +21,7 @@ static bool is_the_only_owner(const henge::node &node) {
     henge_owners found[3];
     henge::require(now.locate_all_many(keys, 3, found), "locate_all_many");
     henge::require(now.locate_all("cart:9", 3, found[2]), "locate_all");
+    /* value() throws if there is no owner. NOLINTNEXTLINE(bugprone-unchecked-optional-access) */
     const uint64_t id = now.locate("cart:9", 3).value().id;
     return std::all_of(std::begin(found), std::end(found), [id](const henge_owners &owners) {
         return owners.owners_count == 1 && owners.owners[0].endpoint.id == id;

@@ -43,6 +43,7 @@ bool primary_table_init(struct primary_table *table, struct memory *memory,
     table->buckets = table->index_by_slot + table->slots_count;
     static_assert(HENGE_NO_SLOT == 0xffff, "can be written with memset");
     memset(table->index_by_slot, 0xff, table->slots_count * sizeof(*table->index_by_slot));
+    /* A valid record has fewer than 2^16. NOLINTNEXTLINE(bugprone-too-small-loop-variable) */
     for (uint16_t i = 0; i < record->members_count; i++) {
         table->index_by_slot[slots[i]] = i;
         if (record->members[i].status == TOPOLOGY_UP) {

@@ -41,7 +41,8 @@ Test(inline_reader, a_section_holds_its_view, .timeout = 120) {
     AWAIT(stats_of(node).view_number != number);
     cr_assert_gt(stats_of(node).view_number, number);
     cr_assert_eq(henge_node_await_readers(node, number + 1, 20), HENGE_TIMEOUT);
-    cr_assert_str_eq(stats_of(node).oldest_section_reader, "inline");
+    const struct henge_stats stats = stats_of(node);
+    cr_assert_str_eq(stats.oldest_section_reader, "inline");
     cr_assert_eq(henge_view_number(view), number);
     henge_inline_end(reader);
     cr_assert_eq(henge_node_await_readers(node, number + 1, NODES_WAIT_MS), HENGE_OK);

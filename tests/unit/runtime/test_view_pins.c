@@ -72,7 +72,8 @@ Test(view_pins, old_views_can_be_waited_for, .timeout = 120) {
     cr_assert_gt(number, henge_view_number(old));
     cr_assert_eq(henge_node_await_readers(node, henge_view_number(old), 0), HENGE_OK);
     cr_assert_eq(henge_node_await_readers(node, number, 20), HENGE_TIMEOUT);
-    cr_assert_str_eq(stats_of(node).oldest_section_reader, "slow");
+    const struct henge_stats stats = stats_of(node);
+    cr_assert_str_eq(stats.oldest_section_reader, "slow");
     cr_assert_eq(henge_node_await_readers(node, number + 1000, 0), HENGE_INVALID);
     henge_view_pin(old);
     henge_reader_end(slow);
