@@ -1,5 +1,5 @@
 /* embed.cpp - embeds a henge node and looks up the owners of keys, using the C++ wrappers.
- * Build: c++ -std=c++23 embed.cpp $(pkg-config --cflags --libs henge) */
+ * Build: c++ -std=c++17 embed.cpp $(pkg-config --cflags --libs henge) */
 #include <henge/henge.hpp>
 
 #include <cstdio>

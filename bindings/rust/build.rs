@@ -84,7 +84,11 @@ fn link_from_source(root: &Path, packages: &[&str], has_replica: bool) -> Result
     {
         configure.arg("-GNinja");
     }
-    run(&mut configure)?;
+    if let Err(error) = run(&mut configure) {
+        // The cache would keep a compiler that is too old, even after the user has set CC.
+        let _ = fs::remove_dir_all(&build);
+        return Err(error);
+    }
     let jobs = env::var("NUM_JOBS").unwrap_or_else(|_| "1".into());
     run(Command::new("cmake").arg("--build").arg(&build).args(["--parallel", &jobs]))?;
     let mut install = Command::new("cmake");

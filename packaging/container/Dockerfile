@@ -10,7 +10,7 @@ COPY --from=cmake /opt/conda/envs/cmake/ /opt/conda/envs/cmake/
 ENV CC=clang-22 PATH=$PATH:/opt/conda/envs/cmake/bin
 WORKDIR /src
 COPY tools/setup tools/common.sh tools/
-RUN apt-get update && apt-get install -y --no-install-recommends $CC && tools/setup
+RUN tools/setup
 COPY . .
 RUN cmake --preset release -DHENGE_TESTS=OFF -DHENGE_LTO=OFF "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O2 -DNDEBUG" && \
     cmake --build build/release --target henged henge henge_http

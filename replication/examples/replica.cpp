@@ -1,5 +1,5 @@
 /* replica.cpp - a replicated store in C++, on a map in memory with an append-only log.
- * Build: c++ -std=c++23 replica.cpp $(pkg-config --cflags --libs henge-admin)
+ * Build: c++ -std=c++17 replica.cpp $(pkg-config --cflags --libs henge-admin)
  *
  * `./replica --check` tests the storage. Otherwise it takes the settings of
  * docs/replication/tutorial.md, and counts its own starts in the cluster. The log has no checksums

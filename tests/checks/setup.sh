@@ -4,6 +4,10 @@
 . "$(dirname "$0")/common.sh"
 export scratch
 mkdir "$scratch/"{bin,apt,libraries,packages}
+# The system's own toolchain may be too old.
+for program in cc cmake g++; do
+    ln -s "$(command -v $program)" "$scratch/bin/"
+done
 for directory in /usr/bin ${PATH//:/ }; do
     find "$directory/" -mindepth 1 -maxdepth 1 ! -name 'dpkg*' ! -name 'apt*' ! -name sudo ! -name systemctl \
         -exec ln -s -t "$scratch/bin" {} + 2>/dev/null || true
@@ -70,9 +74,11 @@ expect 0 "building without the tests" env PKG_CONFIG_PATH='' PKG_CONFIG_LIBDIR="
 rm "$scratch/bin/cmake"
 printf '#!/bin/sh\necho cmake version 4.3.4\n' >"$scratch/bin/cmake"
 printf '#!/bin/sh\necho "cc (Debian 9.5.0-3) 9.5.0"\n' >"$scratch/bin/old-cc"
-chmod +x "$scratch/bin/"{cmake,old-cc}
+printf '#!/bin/sh\necho Debian clang version 19.1.7\n' >"$scratch/bin/clang-19"
+chmod +x "$scratch/bin/"{cmake,old-cc,clang-19}
 expect 1 "cmake 4.4 or later" without_apt --runtime
 CC=old-cc expect 1 "old-cc 16 or later" without_apt --runtime
+CC=clang-19 expect 1 "clang-19 22 or later" without_apt --runtime
 
 expect 0 "libcriterion-dev" without_apt --list
 expect 0 "cppcheck" without_apt --list --checks

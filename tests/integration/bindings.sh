@@ -21,7 +21,7 @@ says() {
     [[ $said == *"$1"* ]] || { echo "bindings: '${*:2}' does not say '$1': $said" >&2; exit 1; }
 }
 
-g++ -std=c++23 -Wall -Wextra -Wpedantic -Werror -I"$root/include" "$root/examples/embed.cpp" -L"$library" -lhenge -o cpp
+g++ -std=c++17 -Wall -Wextra -Wpedantic -Werror -I"$root/include" "$root/examples/embed.cpp" -L"$library" -lhenge -o cpp
 says 'cart:9 belongs to alone' ./cpp
 g++ -std=c++23 -Wall -Wextra -Wpedantic -Werror -I"$root/include" "$root/tests/integration/node.cpp" -L"$library" -lhenge -o node
 says OK ./node

@@ -27,7 +27,9 @@ def find_program(built: Path, sources: str, *flags: str) -> Path:
         if program.is_file() and program.stat().st_mtime >= newest:
             return program
     private.parent.mkdir(parents=True, exist_ok=True)
-    subprocess.run(["cc", "-O2", "-D_GNU_SOURCE", f"-I{ROOT}", *flags, "-o", private,
+    compiler = os.environ.get("CC", "cc").split()
+    subprocess.run([*compiler, "-std=c23", "-O2", "-D_GNU_SOURCE", f"-I{ROOT}", *flags,
+                    "-o", private,
                     *(path for path in ROOT.glob(sources) if path.suffix == ".c")], check=True)
     return private
 
