@@ -111,6 +111,8 @@ class Application(Case):
         self.remove("metrics.hang", "ready.hang", "drain.hang")
         expect("^200 ready", get, self.port, "/readyz")
         expect("app_items", get, self.port, "/metrics")
+        self.touch("drain.fail")  # commands run one at a time, so wait for the hung one to return
+        expect("drain: drain is.*out of order", self.henge, "drain")
 
         self.assertIn("a has left", self.henge("leave"))
         self.assertEqual(self.process.wait(PATIENCE_S), 0, self.log())
