@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(henge VERSION 0.8.0 LANGUAGES C)
+project(henge VERSION 0.9.0 LANGUAGES C)
 
 include(cmake/options.cmake)
 include(cmake/layers.cmake)

@@ -325,7 +325,7 @@ const char *henge_runtime_transport_reason(const struct henge_runtime *runtime) 
 }
 
 const char *henge_version_text(void) {
-    return "0.8.0";
+    return "0.9.0";
 }
 
 unsigned henge_abi_version(void) {
