@@ -10,6 +10,8 @@
 /* A buffer of this size holds a file of `size` bytes after any conversion, a newline and a NUL. */
 #define PLAIN_TEXT_CAPACITY(size) ((size) + (size) / 2 + 2)
 
+#define PLAIN_TEXT_MARK "\xef\xbb\xbf" /* the byte-order mark in UTF-8 */
+
 /* Errors that complete a sentence about a file. */
 #define PLAIN_TEXT_NOT_UTF8                                                                        \
     "is not UTF-8; convert the file, as in: iconv -f WINDOWS-1252 -t UTF-8 FILE"
@@ -21,15 +23,32 @@
  * which stays below `capacity`. Returns NULL, or an error that completes a sentence. */
 const char *plain_text_decode(char *bytes, size_t *size, size_t capacity);
 
-/* The same, and then converts CR LF to '\n', removes the byte-order mark from the start of each
- * line (a concatenated file has several) and appends a NUL. It does not validate UTF-8, because a
- * comment may be in any encoding. The text is unchanged if it has a NUL or a CR within a line. */
+/* The same, and then applies plain_text_line to each line and appends a NUL. The lines are
+ * unchanged if one of them has an error. */
 const char *plain_text_make(char *bytes, size_t *size, size_t capacity);
 
 struct plain_span {
     const char *bytes;
     size_t size;
 };
+
+/* Decodes text that arrives in pieces. Zero it before the first, and close it after the last. */
+struct plain_decoder {
+    bool knows_encoding;
+    void *converter; /* NULL unless the text is UTF-16 */
+};
+
+/* Appends *input to `text` as UTF-8, and updates *size, which stays below `capacity`. The few bytes
+ * that cannot be decoded yet remain in *input, and must start the next piece. Returns NULL, or an
+ * error that completes a sentence, in which case the text before the error has been appended. */
+const char *plain_decoder_append(struct plain_decoder *decoder, struct plain_span *input,
+                                 bool is_last, char *text, size_t *size, size_t capacity);
+void plain_decoder_close(struct plain_decoder *decoder);
+
+/* Takes a decoded line without its line feed, and removes the CR from its end and byte-order marks
+ * from its start (a concatenated file has several). Returns an error if it has a NUL or another CR.
+ * It does not validate UTF-8, because a comment may be in any encoding. */
+const char *plain_text_line(struct plain_span *line);
 
 /* Returns the text without the characters at its ends that an editor does not show: white space,
  * byte-order marks, no-break and zero-width spaces, and the end-of-file mark of DOS. */

@@ -45,15 +45,32 @@ class LookupStream(DaemonTest):
 
     def test_reads_lines(self):
         self.start("n0")
-        for data in b"a\nb", b"a\r\nb\r\n", b"\xef\xbb\xbfa\n\nb\n\n":
-            self.assertEqual(self.stream(data).stdout, b"a\tn0\nb\tn0\n")
-        keys = b"".join(b"%d\n" % number for number in range(300000))  # several buffers
-        self.assertEqual(self.stream(keys).stdout, keys.replace(b"\n", b"\tn0\n"))
-        for bad, complaint in ((b"J\xf6rg", b"is not UTF-8"), (b"b\0", b"is not UTF-8"),
-                               (b"b\rc", b"contains a carriage"), (b"b" * 2**20, b"is 1 MiB")):
-            done = self.stream(b"a\n" + bad + b"\nz\n")
+        marked = "\ufeffa\r\n\ufeffb\r\n"  # two files, joined
+        for data in (b"a\nb", b"a\r\nb\r\n", b"a\r\r\nb\r", b"\xef\xbb\xbfa\n\nb\n\n",
+                     marked.encode(), marked.encode("utf-16-le"), marked.encode("utf-16-be")):
+            done = self.stream(data)
+            self.assertEqual((done.stdout, done.stderr), (b"a\tn0\nb\tn0\n", b""))
+        self.assertEqual(self.stream(b"a").stdout, b"a\tn0\n")
+        for prefix, encoding in ("", "utf-8"), ("\u6f22\U0001f511", "utf-16"):
+            keys = "".join(f"{prefix}{number}\n" for number in range(300000))  # several buffers
+            self.assertEqual(self.stream(keys.encode(encoding)).stdout,
+                             keys.replace("\n", "\tn0\n").encode())
+        wide = "a\n".encode("utf-16")
+        for data, complaint in ((b"a\nJ\xf6rg\nz\n", b": the input is not UTF-8"),
+                                (b"a\nb\0\nz\n", b": the input has a NUL byte"),
+                                (b"a\nb\rc\nz\n", b": the input has lines that end in CR alone"),
+                                (wide + b"z", b": the input is UTF-16, but is damaged"),
+                                (wide + b"\xdc\xdcz\0", b": the input is UTF-16, but is damaged"),
+                                (b"a\n" + b"b" * 2**20 + b"\nz\n", b" is 1 MiB"),
+                                (b"a\n" + b"b" * 2**21, b" is 1 MiB")):
+            done = self.stream(data)
             self.assertEqual((done.returncode, done.stdout), (1, b"a\tn0\n"))
-            self.assertIn(b"line 2 " + complaint, done.stderr)
+            self.assertIn(b"line 2" + complaint, done.stderr)
+        for text, warning in (("a\u00a0", b"line 1 starts or ends with a blank or an invisible"),
+                              ("a\ufeffb", b"line 1 contains a byte-order mark")):
+            done = self.stream(text.encode(), "--json")
+            self.assertEqual(json.loads(done.stdout)["key"], text)
+            self.assertIn(warning, done.stderr)
         padded = self.stream(b"a\nb \n c\n")
         self.assertEqual((padded.returncode, padded.stdout), (0, b"a\tn0\nb \tn0\n c\tn0\n"))
         self.assertRegex(padded.stderr, b"^henge: line 2 starts or ends with a blank.*\n$")
@@ -62,10 +79,15 @@ class LookupStream(DaemonTest):
 
     def test_answers_before_the_input_ends(self):
         self.start("n0")
-        with subprocess.Popen(self.command(), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                              bufsize=0) as process:
-            process.stdin.write(b"a\n")
-            self.assertEqual(process.stdout.readline(), b"a\tn0\n")
+        # In UTF-16, the first piece ends within a code unit, and the second within a character.
+        text = "\ufeffa\n\U0001f511\n\U0001f511\n"
+        for encoding, ends in ("utf-8", (6, 12)), ("utf-16-le", (7, 14)):
+            data = text.encode(encoding)
+            with subprocess.Popen(self.command(), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                  bufsize=0) as process:
+                for start, end, key in zip((0, *ends), (*ends, None), text[1:].split()):
+                    process.stdin.write(data[start:end])
+                    self.assertEqual(process.stdout.readline(), f"{key}\tn0\n".encode())
 
     def test_fails_if_the_ring_is_empty(self):
         self.start("n0", "--weight", "0")

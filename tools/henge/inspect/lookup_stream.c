@@ -2,18 +2,18 @@
 #include "tools/henge/inspect/lookup_stream.h"
 #include "admin/common/json_tools.h"
 #include "admin/common/utf8.h"
+#include "base/plain_text.h"
 #include "tools/henge/cli/command.h"
 
 #include <henge/ring.h>
 
-#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-enum { LINE_BYTES_MAX = 1 << 20, OUTPUT_BYTES = 1 << 16 };
+enum { LINE_BYTES_MAX = 1 << 20, INPUT_BYTES = 1 << 16, OUTPUT_BYTES = 1 << 16 };
 
 struct stream {
     struct henge_ring *ring;
@@ -21,7 +21,8 @@ struct stream {
     size_t owners_count;
     size_t count;  /* owners per key */
     uint64_t line; /* the number of the current one */
-    bool has_warned_of_blanks;
+    struct plain_decoder decoder;
+    bool has_warned_of_blanks, has_warned_of_mark;
 };
 
 /* --- The ring --- */
@@ -115,6 +116,7 @@ static void stream_close(struct stream *stream) {
     }
     free((void *)stream->owners);
     henge_ring_destroy(stream->ring);
+    plain_decoder_close(&stream->decoder);
 }
 
 /* --- One key --- */
@@ -129,34 +131,56 @@ static bool is_plain(const char *key, size_t size) {
     return !is_special;
 }
 
-/* Returns the key as it is printed, which in JSON includes the quotes, or NULL after an error. */
-static char *key_escape(const struct stream *stream, const char *key, size_t size) {
-    json_t *string = strlen(key) == size ? json_string(key) : NULL;
-    char *text = NULL;
-    if (string == NULL) {
-        (void)command_fail("line %" PRIu64 " is not UTF-8 text; convert the input, for example "
-                           "with iconv",
-                           stream->line);
-    } else if (strchr(key, '\r') != NULL) {
-        (void)command_fail("line %" PRIu64 " contains a carriage return; end each key with a "
-                           "line feed",
-                           stream->line);
-    } else {
-        text = common_options.as_json ? json_dumps(string, JSON_ENCODE_ANY) : utf8_printable(key);
-        if (text == NULL) {
-            (void)command_fail("out of memory");
-        }
+/* `problem` completes a sentence about a file. */
+static int input_fail(const struct stream *stream, const char *problem) {
+    return command_fail("line %" PRIu64 ": the input %s", stream->line, problem);
+}
+
+/* Returns the key as it is printed, which in JSON includes the quotes, or NULL if out of memory. */
+static char *key_escape(const char *key) {
+    if (!common_options.as_json) {
+        return utf8_printable(key);
     }
+    json_t *string = json_string(key);
+    char *text = json_dumps(string, JSON_ENCODE_ANY);
     json_decref(string);
     return text;
+}
+
+/* Any text is a valid key, so characters that an editor does not show only earn a warning. */
+static void warn_of_invisible(struct stream *stream, const char *key, size_t size) {
+    if (!stream->has_warned_of_blanks && plain_text_trim(key, size).size < size) {
+        stream->has_warned_of_blanks = true;
+        (void)command_fail("line %" PRIu64 " starts or ends with a blank or an invisible "
+                           "character, which counts as part of the key; trim the input if that is "
+                           "not intended",
+                           stream->line);
+    }
+    if (!stream->has_warned_of_mark && strstr(key, PLAIN_TEXT_MARK) != nullptr) {
+        stream->has_warned_of_mark = true;
+        (void)command_fail("line %" PRIu64 " contains a byte-order mark, which counts as part of "
+                           "the key; if you joined files, end each with a line feed",
+                           stream->line);
+    }
+}
+
+/* printf would take most of the command's time. */
+static void json_key_print(const char *key, const char *quote, uint64_t hash) {
+    const char *const parts[] = {"{\"key\":", quote, key, quote, ",\"hash\":\""};
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        fputs_unlocked(parts[i], stdout);
+    }
+    for (int shift = 60; shift >= 0; shift -= 4) {
+        putc_unlocked("0123456789abcdef"[hash >> shift & 0xf], stdout);
+    }
+    fputs_unlocked("\",\"owners\":", stdout);
 }
 
 static void route_print(const struct stream *stream, const char *key, const char *quote,
                         const struct henge_route *route) {
     const bool as_json = common_options.as_json;
     if (as_json) {
-        printf("{\"key\":%s%s%s,\"hash\":\"%016" PRIx64 "\",\"owners\":", quote, key, quote,
-               route->hash);
+        json_key_print(key, quote, route->hash);
     } else {
         fputs_unlocked(key, stdout);
     }
@@ -165,42 +189,33 @@ static void route_print(const struct stream *stream, const char *key, const char
         putc_unlocked(as_json ? json_separator : '\t', stdout);
         fputs_unlocked(stream->owners[route->owners[i].slot], stdout);
     }
-    fputs_unlocked(as_json ? "]}\n" : "\n", stdout);
+    if (as_json) {
+        fputs_unlocked("]}", stdout);
+    }
+    putc_unlocked('\n', stdout);
 }
 
-/* `line` excludes the line feed, and has a spare byte after it. */
-static int line_answer(struct stream *stream, char *line, size_t size) {
-    static const char byte_order_mark[] = {'\xef', '\xbb', '\xbf'};
-    if (++stream->line == 1 && size >= sizeof(byte_order_mark) &&
-        memcmp(line, byte_order_mark, sizeof(byte_order_mark)) == 0) {
-        line += sizeof(byte_order_mark);
-        size -= sizeof(byte_order_mark);
+static int key_answer(struct stream *stream, const char *key, size_t size) {
+    const bool is_plain_key = is_plain(key, size);
+    if (!is_plain_key && !plain_text_is_utf8(key, size)) {
+        return input_fail(stream, PLAIN_TEXT_NOT_UTF8);
     }
-    size -= size > 0 && line[size - 1] == '\r';
-    if (size == 0) {
-        return COMMAND_OK;
-    }
-    line[size] = '\0';
-    if ((isblank((unsigned char)line[0]) || isblank((unsigned char)line[size - 1])) &&
-        !stream->has_warned_of_blanks) {
-        stream->has_warned_of_blanks = true;
-        (void)command_fail("line %" PRIu64 " starts or ends with a blank, which counts as part of "
-                           "the key; trim the input if that is not intended",
-                           stream->line);
+    if (!is_plain_key || key[0] == ' ' || key[size - 1] == ' ') {
+        warn_of_invisible(stream, key, size);
     }
     struct henge_route route;
     const enum henge_status status =
-        henge_ring_owners(stream->ring, henge_ring_hash(line, size), stream->count, &route);
+        henge_ring_owners(stream->ring, henge_ring_hash(key, size), stream->count, &route);
     if (status != HENGE_OK) {
         return command_fail("line %" PRIu64 ": %s", stream->line, henge_status_text(status));
     }
-    if (is_plain(line, size)) {
-        route_print(stream, line, "\"", &route);
+    if (is_plain_key) {
+        route_print(stream, key, "\"", &route);
         return COMMAND_OK;
     }
-    char *escaped = key_escape(stream, line, size);
+    char *escaped = key_escape(key);
     if (escaped == NULL) {
-        return COMMAND_FAILURE;
+        return command_fail("out of memory");
     }
     route_print(stream, escaped, "", &route);
     free(escaped);
@@ -209,39 +224,72 @@ static int line_answer(struct stream *stream, char *line, size_t size) {
 
 /* --- The input --- */
 
+static int fail_long_line(const struct stream *stream) {
+    return command_fail("line %" PRIu64 " is 1 MiB or longer; give one key per line", stream->line);
+}
+
+/* `bytes` excludes the line feed, and has a spare byte after it. */
+static int line_answer(struct stream *stream, char *bytes, size_t size) {
+    if (size >= LINE_BYTES_MAX) {
+        return fail_long_line(stream);
+    }
+    struct plain_span key = {bytes, size};
+    const char *problem = plain_text_line(&key);
+    if (problem != nullptr) {
+        return input_fail(stream, problem);
+    }
+    bytes[key.bytes + key.size - bytes] = '\0';
+    return key.size > 0 ? key_answer(stream, key.bytes, key.size) : COMMAND_OK;
+}
+
+/* Answers the complete lines, and leaves only the incomplete one in `text`. */
+static int lines_answer(struct stream *stream, char *text, size_t *size) {
+    char *line = text;
+    char *const end = text + *size;
+    for (char *feed; (feed = memchr(line, '\n', (size_t)(end - line))) != NULL; line = feed + 1) {
+        if (line_answer(stream, line, (size_t)(feed - line)) != COMMAND_OK) {
+            return COMMAND_FAILURE;
+        }
+        stream->line++;
+    }
+    *size = (size_t)(end - line);
+    memmove(text, line, *size);
+    return COMMAND_OK;
+}
+
 /* Flushes before each read, so that a caller can await an answer before sending the next key. */
 static int input_answer(struct stream *stream) {
-    static char buffer[LINE_BYTES_MAX];
+    static char bytes[INPUT_BYTES], text[LINE_BYTES_MAX + PLAIN_TEXT_CAPACITY(INPUT_BYTES)];
+    struct plain_span input = {bytes, 0};
     size_t held = 0; /* of an incomplete line */
-    while (held < sizeof(buffer)) {
+    while (held < LINE_BYTES_MAX) {
         if (fflush(stdout) != 0 || ferror(stdout)) {
             return command_fail_output();
         }
-        const ssize_t got = read(STDIN_FILENO, buffer + held, sizeof(buffer) - held);
+        memmove(bytes, input.bytes, input.size);
+        const ssize_t got = read(STDIN_FILENO, bytes + input.size, sizeof(bytes) - input.size);
         if (got < 0) {
             return command_fail("cannot read the keys: %s", strerror(errno));
         }
+        input = (struct plain_span){bytes, input.size + (size_t)got};
+        const char *problem =
+            plain_decoder_append(&stream->decoder, &input, got == 0, text, &held, sizeof(text));
+        if (lines_answer(stream, text, &held) != COMMAND_OK) {
+            return COMMAND_FAILURE;
+        }
+        if (problem != nullptr) {
+            return input_fail(stream, problem);
+        }
         if (got == 0) {
-            return line_answer(stream, buffer, held);
+            return line_answer(stream, text, held);
         }
-        char *line = buffer;
-        char *const end = buffer + held + got;
-        for (char *feed; (feed = memchr(line, '\n', (size_t)(end - line))) != NULL;
-             line = feed + 1) {
-            if (line_answer(stream, line, (size_t)(feed - line)) != COMMAND_OK) {
-                return COMMAND_FAILURE;
-            }
-        }
-        held = (size_t)(end - line);
-        memmove(buffer, line, held);
     }
-    return command_fail("line %" PRIu64 " is 1 MiB or longer; give one key per line",
-                        stream->line + 1);
+    return fail_long_line(stream);
 }
 
 int lookup_stream(size_t count) {
     static char output[OUTPUT_BYTES];
-    struct stream stream = {.count = count};
+    struct stream stream = {.count = count, .line = 1};
     (void)setvbuf(stdout, output, _IOFBF, sizeof(output));
     int code = stream_open(&stream);
     if (code == COMMAND_OK) {
