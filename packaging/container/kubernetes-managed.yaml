@@ -5,7 +5,13 @@
 #     kubectl create secret generic henge --from-file=cluster.key
 #     kubectl create configmap henge-settings --from-literal=HENGE_LABEL=$(cat /proc/sys/kernel/random/uuid)
 #     kubectl apply -f packaging/container/kubernetes-managed.yaml
+#     until kubectl exec henge-0 -- henge wait --alive 5 --stable; do sleep 2; done
+#     kubectl exec henge-0 -- henge topology init
+#     kubectl exec henge-0 -- henge wait --settled
 #     kubectl exec henge-0 -- henge topology show
+#
+# Run `henge topology init` only for a new cluster. Do not set HENGE_TOPOLOGY_INIT_MEMBERS instead,
+# because pods that have lost their volumes and the ConfigMap could then begin a second one.
 #
 # A pod that restarts keeps its ranges, so there is no preStop drain. Drain a pod before scaling down,
 # and then delete its volume claim, or a new pod with that volume stays unready until `henge activate`.
@@ -105,7 +111,6 @@ spec:
           envFrom: [{configMapRef: {name: henge-settings, optional: true}}]
           env:
             - {name: HENGE_TOPOLOGY_STORE, value: "kubernetes:///henge-topology"}
-            - {name: HENGE_TOPOLOGY_INIT_MEMBERS, value: "5"}
             - {name: HENGE_TOPOLOGY_PLACEMENT, value: partitions}
             # A pod that is added after a scale-down has the name of the one that was drained.
             - {name: HENGE_TOPOLOGY_REUSE_NAMES, value: "yes"}

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The units' sandboxes, the slow alerts, the Debian postrm script and the container entrypoint.
+# The units' sandboxes, the shipped settings, the slow alerts, the Debian postrm script and the container entrypoint.
 # tests/integration/service.py runs the unit's commands, and packaging/test installs the real packages.
 # shellcheck source=/dev/null disable=SC2154 # common.sh sets top and scratch
 . "$(dirname "$0")/common.sh"
@@ -13,6 +13,12 @@ if [ -z "${WITHOUT_REPLICATION:-}" ]; then
     expect 0 "Overall exposure" systemd-analyze security --offline=true --threshold=20 "$scratch/henge-kv.service"
 fi
 expect 0 SUCCESS promtool test rules "$top/tests/checks/alerts.yml"
+
+# Machines that were reinstalled from a file with topology.init_members would start an empty cluster.
+# So only what runs a whole cluster on one machine may set it.
+found=$(grep -rsilE '^[^#]*init[-_]members' "$top"/{,replication/}{examples,packaging} \
+    --exclude='*.md' --exclude-dir=man --exclude='compose*.yaml' --exclude=practice.sh --exclude=run || true)
+[ -z "$found" ] || fail "topology.init_members is set in $found"
 
 # postinst enables the service exactly if it is not `debian-installed`.
 export DPKG_ROOT=$scratch/root DPKG_MAINTSCRIPT_PACKAGE=henge

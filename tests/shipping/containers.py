@@ -21,7 +21,7 @@ from tests.harness.skipping import require_programs  # noqa: E402
 from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 from tests.harness.web import get  # noqa: E402
 from engines import Buildah, Replay, output  # noqa: E402
-from manifests import compose_up, kubernetes_apply, kubernetes_pods  # noqa: E402
+from manifests import compose_up, documented_steps, kubernetes_apply, kubernetes_pods  # noqa: E402
 from project import Container, Project  # noqa: E402
 
 DAEMON, DEPLOY = ROOT / "packaging/container", ROOT / "replication/examples/kv/deploy"
@@ -137,9 +137,8 @@ def check_cluster(path, containers, prefix, size):
     if "HENGE_TOPOLOGY_STORE" in first.environment:
         first.await_success("henge", "wait", "--settled", "--timeout", "10")
     until(lambda: get(first.host, 7980, "/")[0] != 200 and "no status page")
-    for name, command in re.findall(r"(?m)^# .* exec (\S+) (?:-- )?([^;\n]*)", path.read_text()):
-        if command != "henge init":  # kubernetes_apply has run that
-            containers[name].await_success(*command.split())
+    for name, words in documented_steps(path)[1]:  # kubernetes_apply has run the earlier ones
+        containers[name].await_success(*words)
     if path.parent == DEPLOY:
         check_store(members)
     for container in containers.values():

@@ -1,5 +1,6 @@
 """Starts the containers of a compose file or a Kubernetes manifest, with their commands, variables,
 volumes and probes. Published ports, security options and restart policies are not applied."""
+import re
 import subprocess
 
 import yaml
@@ -12,6 +13,18 @@ from project import Container
 COMPOSE_KEYS = {"image", "build", "hostname", "entrypoint", "command", "environment", "volumes",
                 "depends_on", "pull_policy", "ports", "read_only", "cap_drop", "restart",
                 "stop_grace_period"}
+
+
+def documented_steps(path):
+    """The commands that a file's instructions run in its containers, each with the container's
+    name. Returns those up to the one that initializes the cluster, if any does, and the rest."""
+    text, prefix = path.read_text(), "# .*"
+    if "README.md in this directory has the commands" in text:
+        text, prefix = path.with_name("README.md").read_text(), "    .*kubectl"
+    steps = [(name, command.split()) for name, command in
+             re.findall(rf"(?m)^{prefix} exec (\S+) (?:-- )?([^;\n]*)", text)]
+    count = next((at for at, (_, words) in enumerate(steps, 1) if words[-1] == "init"), 0)
+    return steps[:count], steps[count:]
 
 
 def compose_up(project, path):
@@ -79,6 +92,11 @@ class Pod(Container):
         until(lambda: self.check() or
               (reply := get(self.host, ports.get(port, port), path))[0] != 200 and (path, reply))
 
+    def await_probes(self, *names):
+        for name in names:
+            if name in self.spec:
+                self.await_handler(self.spec[name])
+
     def start_other(self, name):
         """Starts another container of the pod. Unless it has the pod's image, it runs this
         machine's program of that name, as its user and with a new directory for its volume."""
@@ -117,18 +135,26 @@ def kubernetes_pods(project, path):
             for index in range(item["spec"]["replicas"])]
 
 
+def initialize(pods, steps):
+    """A store's pods are unready until then, but the kubelet must have no reason to kill them."""
+    *waits, (name, words) = steps
+    for pod in pods.values():
+        pod.await_probes("startupProbe", "livenessProbe")
+    for waiter, wait in waits:
+        pods[waiter].await_success(*wait)
+    done = pods[name].execute(*words)  # the instructions do not repeat it
+    assert done.returncode == 0, done
+
+
 def kubernetes_apply(project, path):
     """Returns the pods by name, once they pass their probes."""
-    pods = kubernetes_pods(project, path)
-    for pod in pods:
+    pods = {pod.hostname: pod for pod in kubernetes_pods(project, path)}
+    for pod in pods.values():
         pod.start()
         pod.running = {name: pod.start_other(name) for name in pod.others}
-    if "-- henge init" in path.read_text():  # a new store's pods are unready until then
-        pods[0].await_success("henge", "wait", "--alive", str(len(pods)), "--timeout", "10")
-        pods[0].await_success("henge", "init")
-    for pod in reversed(pods):  # kv-guard comes first, and probes the others
+    if steps := documented_steps(path)[0]:
+        initialize(pods, steps)
+    for pod in reversed(pods.values()):  # kv-guard comes first, and probes the others
         pod.run_hook("postStart")
-        for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
-            if probe in pod.spec:
-                pod.await_handler(pod.spec[probe])
-    return {pod.hostname: pod for pod in pods}
+        pod.await_probes("startupProbe", "livenessProbe", "readinessProbe")
+    return pods

@@ -163,7 +163,6 @@ spec:
             - {name: HENGE_DATA_DIR, value: /var/lib/kv}
             - {name: HENGE_CONTROL, value: /run/kv/kv.sock}
             - {name: HENGE_TOPOLOGY_STORE, value: "kubernetes:///kv-topology"}
-            - {name: HENGE_TOPOLOGY_INIT_MEMBERS, value: "6"}
             - {name: HENGE_TOPOLOGY_PLACEMENT, value: partitions}
             # A pod that is added after a scale-down has the name of the one that was drained.
             - {name: HENGE_TOPOLOGY_REUSE_NAMES, value: "yes"}

@@ -140,6 +140,9 @@ def deploy(program):
     for machine in machines:  # each unit starts without those after it
         machine.start()
         machine.await_ready()
+    must("henge", "wait", "--alive", str(len(machines)), "--stable", "--timeout", str(PATIENCE_S),
+         **machines[0].variables)
+    must("henge", "topology", "init", **machines[0].variables)
     for machine in machines:
         machine.finish_start()
     user = "--user=" + Path("secrets/kv/etcd.password").read_text().strip()
