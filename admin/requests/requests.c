@@ -381,13 +381,14 @@ static bool is_in_ring(const struct henge_view *view, const struct henge_member 
            henge_ring_name(henge_view_ring(view, HENGE_RING_NEXT), member->slot) != NULL;
 }
 
-/* Whether a new member with these settings and an unused data_dir chooses its tokens. */
-static bool would_choose_tokens(const struct henge_config *config) {
+/* Whether a new and empty member with these settings chooses its tokens. It is assumed to have
+ * transfers if the cluster does. */
+static bool would_choose_tokens(const struct henge_config *config, const struct henge_view *view) {
     if (config->ring_token_choices != 0) {
         return config->ring_token_choices > 1;
     }
     return config->ring_policy == HENGE_RING_POLICY_STORAGE && config->ring_await_data != 0 &&
-           config->topology_store[0] == '\0';
+           config->topology_store[0] == '\0' && stores_replicas(view) > 0;
 }
 
 static json_t *read_plan(struct henge_admin *admin, const struct henge_view *view,
@@ -404,7 +405,7 @@ static json_t *read_plan(struct henge_admin *admin, const struct henge_view *vie
     struct ring_plan plan = {.parameters = &parameters,
                              .members = members,
                              .vnodes = (uint16_t)config->vnodes,
-                             .has_token_choices = would_choose_tokens(config),
+                             .has_token_choices = would_choose_tokens(config, view),
                              .source = henge_view_epoch(view) != 0 ? RING_PLAN_MANAGED
                                        : henge_view_installed_version(view) != 0
                                            ? RING_PLAN_INSTALLED

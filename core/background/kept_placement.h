@@ -10,8 +10,9 @@
  *   4. Its configuration.
  *
  * Unless ring.token_choices is set, a member chooses tokens only where that cannot move a key: it
- * awaits its data, no process has used its data_dir, and it has no managed topology. It then keeps
- * the saved tokens, even in the first case.
+ * awaits its data, no process has used its data_dir, it has no managed topology, and its transfers
+ * say that it is empty (core/node/gossip_tokens.c). Whether or not it would choose, it keeps the
+ * saved tokens, even in the first case, or those of its predecessor.
  *
  * The salt is a secret that is not saved, so a member with another one refuses to start. The
  * condition placement_kept reports all other differences from the configuration. */

@@ -259,8 +259,8 @@ static const struct setting settings[] = {
     NUMBER("ring.token_choices", ring_token_choices, 0, 16, PRESET(0, 0, 0),
            "Candidate positions that a joining member evaluates for each virtual node. Raise "
            "it for a more even key distribution; joining then takes longer. 0 means 16 in gossip "
-           "mode with ring.policy = storage, ring.await_data and an unused data_dir, and "
-           "otherwise 1."),
+           "mode with ring.policy = storage, ring.await_data, an unused data_dir and transfers "
+           "that were created empty, and otherwise 1."),
     SETTING("ring.even_zones", ring_even_zones, yes_no, "yes | no", ALWAYS(0),
             "Spreads the owners of a key evenly over the zones of a token ring. Enable it in a new "
             "cluster with more replicas than zones. Nodes whose values differ cannot join each "

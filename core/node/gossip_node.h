@@ -43,6 +43,15 @@ struct gossip_node_hooks {
     void (*on_listed)(void *context, const struct listing_change *change);
     void (*on_firm_suspicion)(void *context); /* may be NULL; live_status is already updated */
     void (*on_path_change)(void *context, uint32_t slot); /* likewise */
+    /* May be NULL. The node was to choose its tokens, but keeps random ones. */
+    void (*on_choice_abandoned)(void *context, const char *cause);
+};
+
+/* What the application's transfers say about its data. */
+enum held_data {
+    HELD_DATA_UNKNOWN, /* it has no transfers */
+    HELD_DATA_NONE,    /* all of them were created empty, and still wait for their ranges */
+    HELD_DATA_POSSIBLE
 };
 
 struct gossip_node_settings {
@@ -134,6 +143,8 @@ struct gossip_node {
         uint64_t from_ns;  /* the earliest time to choose them; 0: not joined yet */
         uint64_t until_ns; /* the latest */
         bool was_choosing; /* when the rings were last published */
+        bool is_activated; /* the owner has asked for ACTIVE, so the node must not wait for peers */
+        enum held_data held_data;
     } tokens;
 
     /* Written by gossip_events.c. */
@@ -265,6 +276,15 @@ enum henge_status gossip_node_adopt_topology(struct gossip_node *node, const voi
  * until the record changes. */
 bool gossip_node_token_selection_of(const struct gossip_node *node, const uint8_t **choices_out,
                                     uint8_t *bytes_out);
+/* Returns whether the node is in the queue for its tokens. One that is waiting to learn whether it
+ * has data is not, since it may never. */
+bool gossip_node_is_about_to_choose(const struct gossip_node *node);
+/* The next step acts on it. */
+void gossip_node_set_held_data(struct gossip_node *node, enum held_data held_data);
+/* Like membership_set_ring_state. A node that is about to choose its tokens becomes ACTIVE once it
+ * has, and any other does immediately. */
+enum henge_status gossip_node_set_ring_state(struct gossip_node *node, enum henge_ring_state state,
+                                             uint64_t now_ns);
 /* Returns whether the published rings may have other tokens for this node than it will choose. */
 bool gossip_node_has_tentative_tokens(const struct gossip_node *node);
 /* Like membership_set_payload. If the node has chosen its tokens, it also chooses those of any new

@@ -15,8 +15,13 @@
  * quarter of the members with tokens, the node keeps the first candidate of each virtual node: many
  * concurrent choices are worse than none.
  *
+ * Unless ring.token_choices is set, a node enters the queue only once its transfers say that it has
+ * no data, because nothing else shows that a choice moves no key. Until then it is JOINING with its
+ * first tokens, and it keeps those if it is activated first. core/background/kept_placement.h has
+ * the other conditions.
+ *
  * Choices persist in data_dir, and a seed returns them to a member that restarts within
- * dead_shown_s. core/background/kept_placement.h says which members choose by default. */
+ * dead_shown_s. */
 #include "base/clock.h"
 #include "core/node/gossip_drivers.h"
 #include "core/node/gossip_node.h"
@@ -63,6 +68,12 @@ static struct joiners count_joiners(const struct gossip_node *node) {
     return joiners;
 }
 
+static void report_abandoned(const struct gossip_node *node, const char *cause) {
+    if (node->hooks.on_choice_abandoned != NULL) {
+        node->hooks.on_choice_abandoned(node->hooks.context, cause);
+    }
+}
+
 /* Sets the payload with these choices, or with the existing ones if they make the record too
  * large. */
 static enum henge_status set_payload(struct gossip_node *node, const struct record_fields *fields,
@@ -75,7 +86,11 @@ static enum henge_status set_payload(struct gossip_node *node, const struct reco
     if (record_fields_check(&chosen) == NULL) {
         status = membership_set_payload(node->membership, &chosen, now_ns);
     }
-    return status == HENGE_FULL ? membership_set_payload(node->membership, fields, now_ns) : status;
+    if (status != HENGE_FULL) {
+        return status;
+    }
+    report_abandoned(node, "its metadata leaves no space for the choices");
+    return membership_set_payload(node->membership, fields, now_ns);
 }
 
 static enum henge_status make_active(struct gossip_node *node, const uint8_t *choices,
@@ -167,7 +182,8 @@ static enum henge_status choose_and_be_active(struct gossip_node *node, uint64_t
     uint8_t choices[RING_CHOICES_BYTES];
     uint8_t bytes = 0;
     const enum henge_status status = choose(node, &self, 0, now_ns, choices, &bytes);
-    if (status == HENGE_INVALID) { /* too many points for a ring, so the gaps are not known */
+    if (status == HENGE_INVALID) {
+        report_abandoned(node, "the ring has too many virtual nodes to be built");
         return leave_queue(node, NULL, 0, now_ns);
     }
     return status == HENGE_OK ? leave_queue(node, choices, bytes, now_ns) : status;
@@ -218,19 +234,49 @@ void gossip_tokens_rings_published(struct gossip_node *node) {
     node->tokens.was_choosing = membership_is_choosing_tokens(node->membership);
 }
 
-/* By default, a node chooses only while it has no data, and only if its record decides its keys.
- * The same goes for a founder, which is in the queue only in case others join before it has any. */
+static bool is_alone(const struct gossip_node *node) {
+    return gossip_node_membership(node).alive <= 1;
+}
+
+static bool is_default(const struct gossip_node *node) {
+    return node->settings.token_choices == 0;
+}
+
+/* A founder is in the queue only in case others join before it becomes ACTIVE. By default, any node
+ * chooses only if its record decides its keys, and its transfers say that it has none. */
 static bool forgoes_choice(const struct gossip_node *node, enum membership_join_state state) {
-    return (node->settings.token_choices == 0 || state == JOIN_IDLE) &&
-           (!membership_is_awaiting_data(node->membership) || node->installed != NULL);
+    const bool is_ready = !membership_is_awaiting_data(node->membership);
+    const bool is_placed = node->installed != NULL;
+    if (state == JOIN_IDLE && (is_placed || (is_ready && is_alone(node)))) {
+        return true;
+    }
+    const enum held_data held = node->tokens.held_data;
+    return is_default(node) &&
+           (is_placed || held == HELD_DATA_POSSIBLE || (held == HELD_DATA_UNKNOWN && is_ready));
+}
+
+bool gossip_node_is_about_to_choose(const struct gossip_node *node) {
+    return membership_is_choosing_tokens(node->membership) &&
+           (!is_default(node) || node->tokens.held_data == HELD_DATA_NONE);
+}
+
+void gossip_node_set_held_data(struct gossip_node *node, enum held_data held_data) {
+    node->tokens.held_data = held_data;
+}
+
+enum henge_status gossip_node_set_ring_state(struct gossip_node *node, enum henge_ring_state state,
+                                             uint64_t now_ns) {
+    const enum henge_status status = membership_set_ring_state(node->membership, state, now_ns);
+    if (status == HENGE_OK && membership_is_choosing_tokens(node->membership)) {
+        node->tokens.is_activated = true;
+        gossip_tokens_step(node, now_ns);
+    }
+    return status;
 }
 
 /* Chooses if that is due, and otherwise sets tokens.due_ns. */
 static enum henge_status select_tokens(struct gossip_node *node, enum membership_join_state state,
                                        uint64_t now_ns) {
-    if (state == JOIN_REFUSED || forgoes_choice(node, state)) {
-        return make_active(node, NULL, 0, now_ns);
-    }
     if (now_ns < node->tokens.from_ns) {
         node->tokens.due_ns = node->tokens.from_ns;
         return HENGE_OK;
@@ -252,10 +298,32 @@ static enum henge_status select_tokens(struct gossip_node *node, enum membership
         return HENGE_OK;
     }
     if (!knows_members) { /* it may yet turn out to have a predecessor with these tokens */
+        report_abandoned(node, "its join has not completed in time");
         return make_active(node, NULL, 0, now_ns);
     }
-    const bool is_join_burst = joiners.others > joiners.owners / CONCURRENT_DIVISOR;
-    return is_join_burst ? leave_queue(node, NULL, 0, now_ns) : choose_and_be_active(node, now_ns);
+    if (joiners.others > joiners.owners / CONCURRENT_DIVISOR) {
+        report_abandoned(node, "too many other JOINING members have not chosen theirs in time");
+        return leave_queue(node, NULL, 0, now_ns);
+    }
+    return choose_and_be_active(node, now_ns);
+}
+
+static enum henge_status step_choice(struct gossip_node *node, uint64_t now_ns) {
+    const enum membership_join_state state = membership_join_state(node->membership);
+    if (state == JOIN_REFUSED || forgoes_choice(node, state)) {
+        return make_active(node, NULL, 0, now_ns);
+    }
+    if (!gossip_node_is_about_to_choose(node)) {
+        return HENGE_OK; /* it may yet create its transfers */
+    }
+    if (node->tokens.from_ns == 0) {
+        const bool expects_peers = state == JOIN_IN_PROGRESS || state == JOIN_IDLE;
+        if (expects_peers && is_alone(node) && !node->tokens.is_activated) {
+            return HENGE_OK; /* JOINING or not, it owns everything */
+        }
+        node->tokens.from_ns = now_ns + membership_dissemination_bound_ns(node->membership);
+    }
+    return select_tokens(node, state, now_ns);
 }
 
 void gossip_tokens_init(struct gossip_node *node) {
@@ -265,21 +333,12 @@ void gossip_tokens_init(struct gossip_node *node) {
 
 void gossip_tokens_step(struct gossip_node *node, uint64_t now_ns) {
     const struct membership *membership = node->membership;
-    const enum membership_join_state state = membership_join_state(membership);
     node->tokens.due_ns = TIME_NEVER;
     if (!membership_is_choosing_tokens(membership) ||
         membership_member(membership, 0)->status == HENGE_LEFT) {
         return;
     }
-    bool is_alone = gossip_node_membership(node).alive <= 1;
-    if (node->tokens.from_ns == 0) {
-        const bool expects_peers = state == JOIN_IN_PROGRESS || state == JOIN_IDLE;
-        if (expects_peers && is_alone && !forgoes_choice(node, state)) {
-            return; /* JOINING or not, it owns everything */
-        }
-        node->tokens.from_ns = now_ns + membership_dissemination_bound_ns(membership);
-    }
-    if (select_tokens(node, state, now_ns) != HENGE_OK) {
+    if (step_choice(node, now_ns) != HENGE_OK) {
         node->tokens.due_ns = now_ns + RETRY_MS * NS_PER_MS;
     }
 }

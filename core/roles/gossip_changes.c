@@ -136,7 +136,7 @@ enum henge_status gossip_role_change(struct gossip_role *role, struct control *c
         status = gossip_node_set_weight(node->gossip, control->weight, now_ns);
         break;
     case CONTROL_SET_RING_STATE:
-        status = membership_set_ring_state(membership, control->ring_state, now_ns);
+        status = gossip_node_set_ring_state(node->gossip, control->ring_state, now_ns);
         break;
     case CONTROL_SET_HEALTH:
         status = set_health(control, now_ns);

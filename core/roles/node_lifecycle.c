@@ -65,6 +65,14 @@ static void on_path_change(void *context, uint32_t slot) {
     view_publisher_member_changed(context);
 }
 
+static void on_choice_abandoned(void *context, const char *cause) {
+    struct henge_node *node = context;
+    log_write(&node->runtime->log, HENGE_LOG_WARN,
+              "%s: some of its tokens are random instead of chosen, because %s. That is safe, but "
+              "the load may be less even; 'henge ring' shows it",
+              node->config.name, cause);
+}
+
 static void on_change(void *context, const struct member_change *change) {
     struct henge_node *node = context;
     if (node->gossip == NULL) {
@@ -168,6 +176,7 @@ enum henge_status node_begin(struct henge_node *node, uint64_t now_ns) {
                          .on_listed = down_members_on_listed,
                          .on_firm_suspicion = on_firm_suspicion,
                          .on_path_change = on_path_change,
+                         .on_choice_abandoned = on_choice_abandoned,
                          .on_broadcast = broadcasts_publish,
                          .on_published = on_published,
                          .on_convergence = on_convergence},

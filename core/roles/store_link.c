@@ -246,6 +246,14 @@ static void await_data(const struct henge_node *node) {
     membership_await_data(membership, awaits_data && is_joining);
 }
 
+static void report_held_data(const struct henge_node *node) {
+    enum held_data held = node->store_links == NULL ? HELD_DATA_UNKNOWN : HELD_DATA_NONE;
+    for (const struct store_link *link = node->store_links; link != NULL; link = link->next) {
+        held = link->is_empty ? held : HELD_DATA_POSSIBLE;
+    }
+    gossip_node_set_held_data(node->gossip, held);
+}
+
 /* Each condition describes one of the stores for which it holds. */
 static bool report_conditions(struct henge_node *node) {
     static const enum condition_id ids[STORE_CONDITIONS] = {
@@ -314,6 +322,7 @@ static enum henge_status attach(struct henge_node *node, struct store_call *call
     link->initialized = HENGE_NOT_FOUND;
     link->events = call->events;
     link->awaits_data = call->awaits_data;
+    link->is_empty = call->is_empty;
     link->role_id = store_id_of(call->role, "");
     for (link->name_id = store_id_of(call->name, STORE_DEFAULT_NAME); is_name_taken(node, link);
          link->name_id++) {
@@ -325,6 +334,7 @@ static enum henge_status attach(struct henge_node *node, struct store_call *call
     store_departure_publish(node);
     record_rings(node, link);
     report_progress(node);
+    report_held_data(node);
     membership_can_refill(node->gossip->membership, node->config.ring_await_data != 0);
     membership_back_transfers(node->gossip->membership);
     down_members_check_forgetting(node, &node->config);
@@ -473,6 +483,7 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         report_conditions(node);
         report_progress(node);
         report_zone_risk(node);
+        report_held_data(node);
         if (node->store_links != NULL) {
             await_data(node);
         } else {
@@ -489,7 +500,9 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         break;
     case STORE_AWAIT_DATA:
         call->link->awaits_data = call->awaits_data;
+        call->link->is_empty &= call->awaits_data;
         await_data(node);
+        report_held_data(node);
         break;
     case STORE_LET_GO:
         store_departure_let_go(node, call);

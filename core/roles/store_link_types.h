@@ -87,6 +87,7 @@ struct store_link {
     char marker[STORE_MARKER_BYTES]; /* empty: there is none */
     uint64_t arrived;
     bool awaits_data;
+    bool is_empty; /* it was created empty, and has awaited its data ever since */
     bool has_majority, has_role_majority; /* the node's, when the store was last woken for them */
     bool has_lost_majority;               /* since the last TAKE */
     bool has_tentative_tokens;            /* as of the last TAKE */
@@ -135,6 +136,7 @@ struct store_call {
     const char *role, *name;
     uint32_t replicas;
     struct henge_events *events;
+    bool is_empty;
 
     bool skips_rings; /* TAKE: drop those between the pair that is in use and the newest */
 

@@ -73,12 +73,14 @@ static bool has_rings(const struct henge_transfers *transfers) {
     return has_ring;
 }
 
-static enum henge_status attach(struct henge_transfers *transfers, const char *name) {
+static enum henge_status attach(struct henge_transfers *transfers,
+                                const struct henge_transfers_options *options) {
     struct store_call call = {.operation = STORE_ATTACH,
                               .replicas = transfers->replicas,
                               .role = transfers->role,
-                              .name = name,
+                              .name = options->name,
                               .events = transfers->events,
+                              .is_empty = options->is_empty,
                               .awaits_data = transfers->env->config->ring_await_data != 0};
     const enum henge_status status = store_call(transfers, &call);
     transfers->link = call.link;
@@ -86,7 +88,7 @@ static enum henge_status attach(struct henge_transfers *transfers, const char *n
         log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: two transfers are both named '%s', so every member must create them in the "
                   "same order. Give each a distinct name",
-                  transfers->env->config->name, name);
+                  transfers->env->config->name, options->name);
     }
     return status;
 }
@@ -163,7 +165,7 @@ static enum henge_status open(struct henge_transfers *transfers,
                                         &transfers->events);
     }
     if (status == HENGE_OK) {
-        status = attach(transfers, options->name);
+        status = attach(transfers, options);
     }
     if (status == HENGE_OK) {
         status = state_create(transfers, options);

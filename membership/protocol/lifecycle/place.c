@@ -43,7 +43,9 @@ void place_want(struct ring_place *place, const struct node_state *state, uint8_
     place->drains_without_place = wanted == HENGE_RING_DRAINING && !state->owners->is_placed &&
                                   (place->drains_without_place || is_shown_joining(state));
     note_data(place, state);
-    place->is_choosing_tokens = place->starts_joining = place->is_forced = false;
+    /* A node enters the current ring only with its final tokens. */
+    place->is_choosing_tokens &= wanted == HENGE_RING_ACTIVE;
+    place->starts_joining = place->is_forced = false;
     place->hands_off &= wanted != HENGE_RING_JOINING;
     place->wanted = wanted;
 }

@@ -364,7 +364,10 @@ Test(flap_damping, a_new_node_is_joining_until_it_has_tokens) {
     cr_assert_eq(
         membership_set_ring_state(cluster->nodes[2].membership, HENGE_RING_ACTIVE, cluster->now_ns),
         HENGE_OK);
-    cr_assert_not(is_choosing_tokens(cluster, 2), "the operator knows better");
+    cluster_run(cluster, NS_PER_S);
+    cr_assert_eq(state_at(cluster, 0, 2), HENGE_RING_JOINING, "an activation waits for the tokens");
+    place(cluster, 2);
+    cr_assert_eq(state_at(cluster, 0, 2), HENGE_RING_ACTIVE);
     cluster_destroy(cluster);
 }
 

@@ -26,11 +26,35 @@ static void init(void) {
     set_all("ring.policy", "storage");
 }
 
+/* As an engine does, which sets is_empty only when it has just created its files. */
+static void open_store(int host, int index, bool is_empty) {
+    stores_options.is_empty = is_empty;
+    stores_open(host, index, index == 0 ? NULL : "second");
+}
+
+static void join(int host, int seed) {
+    cr_assert_eq(host_start(host), HENGE_OK);
+    cr_assert(seed < 0 || host_join(host, seed, HOSTS_WAIT_MS) == HENGE_OK);
+}
+
+static void start(int host, int seed) {
+    char path[2 * HENGE_PATH_BYTES];
+    (void)snprintf(path, sizeof(path), "%s/%s.generation", hosts[host].config.data_dir,
+                   hosts[host].config.name);
+    const bool is_new = access(path, F_OK) != 0;
+    join(host, seed);
+    open_store(host, 0, is_new);
+}
+
+static void activate(int host) {
+    cr_assert_eq(henge_node_set_ring_state(hosts[host].node, HENGE_RING_ACTIVE), HENGE_OK);
+}
+
 TestSuite(default_tokens, .init = init, .fini = stores_end, .timeout = STORES_LIMIT_S);
 
 struct seen {
     bool has_chosen, is_active;
-    uint64_t ring;
+    uint64_t ring, next_ring;
 };
 
 static struct seen look(int host) {
@@ -43,7 +67,8 @@ static struct seen look(int host) {
     const struct seen seen = {
         .has_chosen = self.choices_bytes > 0,
         .is_active = self.ring_state == HENGE_RING_ACTIVE,
-        .ring = henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_CURRENT))};
+        .ring = henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_CURRENT)),
+        .next_ring = henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_NEXT))};
     henge_reader_end(reader);
     henge_reader_destroy(reader);
     return seen;
@@ -60,10 +85,10 @@ static uint64_t settle(void) {
 }
 
 static uint64_t start_all(void) {
-    stores_start(0, -1);
+    start(0, -1);
     stores_run(2 * SECOND);
     for (int i = 1; i < MEMBERS; i++) {
-        stores_start(i, 0);
+        start(i, 0);
     }
     return settle();
 }
@@ -117,7 +142,7 @@ static void found_store(const char *prefix) {
         (void)snprintf(text, sizeof(text), "z%d", i % ZONES);
         set(i, "zone", text);
         set(i, "vnodes", "100");
-        stores_start(i, i == 0 ? -1 : 0);
+        start(i, i == 0 ? -1 : 0);
     }
     stores_run(SECOND);
     cr_assert_eq(henge_transfers_initialize(stores[0][0].transfers), HENGE_OK);
@@ -144,21 +169,146 @@ Test(default_tokens, are_not_chosen_unless_every_condition_holds) {
                                                 {"weight", "0"},
                                                 {"topology.store", "none"}};
     (void)start_all();
-    stores_options.is_empty = true;
     for (int i = 0; i < (int)(sizeof(exceptions) / sizeof(exceptions[0])); i++) {
         set(NEW + i, exceptions[i][0], exceptions[i][1]);
-        stores_start(NEW + i, 0);
+        start(NEW + i, 0);
         (void)settle();
         cr_assert(look(NEW + i).is_active, "%s", exceptions[i][0]);
         cr_assert_not(look(NEW + i).has_chosen, "%s", exceptions[i][0]);
     }
 }
 
+/* Such an application copies the keys of the first next ring that it sees. */
+Test(default_tokens, are_not_chosen_without_transfers) {
+    (void)start_all();
+    join(NEW, 0);
+    stores_run(SECOND / 2);
+    const uint64_t planned = look(NEW).next_ring;
+    cr_assert_neq(planned, look(NEW).ring);
+    stores_run(20 * SECOND);
+    activate(NEW);
+    cr_assert(look(NEW).is_active, "the activation must take effect immediately");
+    cr_assert_eq(settle(), planned);
+}
+
+static uint64_t start_all_without_transfers(void) {
+    for (int i = 0; i < MEMBERS; i++) {
+        join(i, i == 0 ? -1 : 0);
+    }
+    stores_run(10 * SECOND);
+    for (int i = 0; i < MEMBERS; i++) {
+        activate(i);
+    }
+    return settle();
+}
+
+Test(default_tokens, a_stopped_cluster_that_gets_its_first_data_dir_keeps_its_ring) {
+    struct henge_config with_data_dir[MEMBERS];
+    for (int i = 0; i < MEMBERS; i++) {
+        with_data_dir[i] = hosts[i].config;
+        set(i, "data_dir", "");
+    }
+    const uint64_t ring = start_all_without_transfers();
+    for (int i = 0; i < MEMBERS; i++) {
+        host_stop(i);
+        hosts[i].config = with_data_dir[i];
+    }
+    cr_assert_eq(start_all_without_transfers(), ring);
+}
+
+Test(default_tokens, a_member_without_transfers_keeps_chosen_tokens_as_does_its_replacement) {
+    set_all("ring.token_choices", "16");
+    const uint64_t ring = start_all_without_transfers();
+    cr_assert(look(LAST).has_chosen);
+    set_all("ring.token_choices", "0");
+    for (int is_wiped = 0; is_wiped <= 1; is_wiped++) {
+        host_stop(LAST);
+        if (is_wiped) {
+            stores_wipe(LAST);
+        }
+        join(LAST, 0);
+        cr_assert_eq(settle(), ring);
+    }
+}
+
+Test(default_tokens, are_chosen_only_if_all_transfers_are_empty) {
+    (void)start_all();
+    for (int empty = 0; empty < 4; empty++) { /* a bit for each store */
+        join(NEW + empty, 0);
+        stores_run(10 * SECOND); /* an engine may take long to open its files */
+        open_store(NEW + empty, 0, (empty & 1) != 0);
+        stores_run(20);
+        open_store(NEW + empty, 1, (empty & 2) != 0);
+        stores_run(20 * SECOND);
+        cr_assert_eq(look(NEW + empty).has_chosen, empty == 3, "%d", empty);
+    }
+}
+
+Test(default_tokens, are_not_chosen_once_the_member_has_been_active) {
+    (void)start_all();
+    join(NEW, 0);
+    activate(NEW);
+    const uint64_t ring = settle();
+    open_store(NEW, 0, true);
+    cr_assert_eq(settle(), ring);
+}
+
+static void activate_founders_early(bool has_transfers) {
+    stores_initializes[0] = false;
+    for (int i = 0; i < FOUNDERS; i++) {
+        set(i, "vnodes", "100");
+        (has_transfers ? start : join)(i, i == 0 ? -1 : 0);
+        activate(i);
+    }
+    for (int tick = 0; tick < 1000; tick++) {
+        for (int i = 1; i < FOUNDERS; i++) {
+            cr_assert(look(i).has_chosen || !look(i).is_active, "h%d", i);
+        }
+        stores_run(20);
+    }
+    for (int i = 0; i < FOUNDERS; i++) {
+        cr_assert(look(i).is_active, "h%d", i);
+    }
+    cr_assert_leq(peak_load_percent(), 105);
+}
+
+Test(default_tokens, an_early_activation_waits_for_the_choice) {
+    activate_founders_early(true);
+}
+
+Test(default_tokens, an_early_activation_waits_for_a_configured_choice) {
+    set_all("ring.token_choices", "16");
+    activate_founders_early(false);
+}
+
+static void count_abandoned(void *count, enum henge_log_level, const char *line) {
+    *(int *)count += strstr(line, "random instead of chosen") != nullptr;
+}
+
+static int abandoned;
+static const struct henge_log abandoned_log = {.size_bytes = sizeof(abandoned_log),
+                                               .context = &abandoned,
+                                               .level = HENGE_LOG_WARN,
+                                               .write = count_abandoned};
+
+Test(default_tokens, an_activated_member_whose_seeds_are_down_gives_up_and_logs_it) {
+    hosts[NEW].log = &abandoned_log;
+    cr_assert_eq(host_start(NEW), HENGE_OK);
+    cr_assert_eq(host_join(NEW, 0, 0), HENGE_TIMEOUT);
+    stores_initializes[0] = false;
+    open_store(NEW, 0, true);
+    activate(NEW);
+    cr_assert_not(look(NEW).is_active);
+    stores_run(20 * SECOND);
+    cr_assert(look(NEW).is_active);
+    cr_assert_eq(abandoned, 1);
+}
+
 /* The first tokens are in the next ring for longer than it takes to fetch their ranges. */
 Test(default_tokens, a_joiner_fetches_only_the_chosen_ranges_and_before_it_is_active) {
     stores_options.settle_ms = 50;
     (void)start_all();
-    stores_start(NEW, 0);
+    start(NEW, 0);
     for (int i = 0; !look(NEW).has_chosen; i++) {
         cr_assert_lt(i, 1000, "it does not choose");
         cr_assert_eq(stores[NEW][0].fetches, 0);
@@ -187,7 +337,7 @@ static void replace_in_place(int host) {
     const uint64_t version = host_stats(1).ring_version;
     stores_stop(host);
     stores_wipe(host);
-    stores_start(host, 1);
+    start(host, 1);
     cr_assert_eq(settle(), ring);
     cr_assert_eq(host_stats(1).ring_version, version);
 }
@@ -207,7 +357,7 @@ Test(default_tokens, a_replacement_keeps_the_place_at_its_second_start) {
     cr_assert_eq(host_start(LAST), HENGE_OK);
     stores_run(SECOND);
     host_stop(LAST);
-    stores_start(LAST, 1);
+    start(LAST, 1);
     cr_assert_eq(settle(), ring);
 }
 
@@ -226,7 +376,7 @@ Test(default_tokens, survive_restarts_and_a_lost_disk_during_the_handoff_after_w
         if (restart == 2) {
             stores_wipe(LAST);
         }
-        stores_start(LAST, 1);
+        start(LAST, 1);
         stores_run(5 * SECOND);
         cr_assert_eq(look(1).ring, ring, "restart %d", restart);
     }
@@ -268,9 +418,9 @@ Test(default_tokens, a_first_member_that_joins_after_losing_its_peers_keeps_its_
 Test(default_tokens, are_not_chosen_under_an_installed_ring) {
     const struct henge_ring_member first = {
         .size_bytes = sizeof(first), .name = "h0", .vnodes = 16, .weight = 1};
-    stores_start(0, -1);
+    start(0, -1);
     cr_assert_eq(henge_node_install_ring(hosts[0].node, 1, &first, 1, NULL, 0), HENGE_OK);
-    stores_start(1, 0);
+    start(1, 0);
     stores_run(20 * SECOND);
     cr_assert_not(look(1).has_chosen);
 }
@@ -279,10 +429,12 @@ Test(default_tokens, a_member_that_never_chooses_delays_a_joiner_only_briefly) {
     (void)start_all();
     for (int i = NEW; i < NEW + 4; i++) {
         set(i, "ring.token_choices", "1");
-        stores_start(i, 0);
+        start(i, 0);
         stores[i][0].is_stuck = true;
     }
-    stores_start(NEW + 4, 0);
+    hosts[NEW + 4].log = &abandoned_log;
+    start(NEW + 4, 0);
     stores_run(20 * SECOND);
     cr_assert_gt(stores[NEW + 4][0].fetches, 0);
+    cr_assert_eq(abandoned, 1);
 }

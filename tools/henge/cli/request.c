@@ -101,10 +101,14 @@ static void gossip_drain_remark_print(const json_t *reply) {
 
 int command_ask_for_change(json_t *request, const char *done) {
     const bool is_drain = strcmp(json_text(request, "verb", ""), "drain") == 0;
+    const bool is_activation = strcmp(json_text(request, "verb", ""), "activate") == 0;
     const char *remark = managed_remark(json_text(request, "verb", ""));
     json_t *reply = command_ask(request, COMMAND_CHANGE_MS);
     if (reply == NULL) {
         return COMMAND_FAILURE;
+    }
+    if (is_activation && strcmp(json_text(reply, "ring_state", ""), "joining") == 0) {
+        done = "will be active once it has its tokens and its data";
     }
     int code = COMMAND_OK;
     if (common_options.as_json) {
