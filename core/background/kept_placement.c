@@ -129,8 +129,8 @@ void kept_placement_collect(const struct henge_node *node, struct saved_placemen
     const bool has_place = (is_storage || has_default_tokens) && has_weight &&
                            gossip->topology == NULL && self->status != HENGE_LEFT;
     /* Until it has joined, a member may yet take over a predecessor's placement. */
-    const bool is_final = counter_get(&gossip->counters.is_joined) != 0 &&
-                          !gossip_node_is_about_to_choose(gossip);
+    const bool is_final =
+        counter_get(&gossip->counters.is_joined) != 0 && !gossip_node_is_about_to_choose(gossip);
     *placement_out = (struct saved_placement){.exists = false};
     if (has_place ? !is_final : !is_storage && !saved->exists) {
         return;

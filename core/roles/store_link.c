@@ -366,6 +366,24 @@ static void detach(struct henge_node *node, struct store_link *link) {
     memory_release(memory, link, sizeof(*link), HENGE_MEMORY_CORE);
 }
 
+static void end_link(struct henge_node *node, const struct store_call *call, uint64_t now_ns) {
+    if (call->marker == NULL) {
+        call->link->watch.is_stalled = false;
+        /* At worst, a stale marker stays behind. */
+        (void)store_record_announce(node, call->link, "", now_ns);
+    }
+    detach(node, call->link);
+    report_conditions(node);
+    report_progress(node);
+    report_zone_risk(node);
+    report_held_data(node);
+    if (node->store_links != NULL) {
+        await_data(node);
+    } else {
+        membership_can_refill(node->gossip->membership, false);
+    }
+}
+
 void store_links_destroy(struct henge_node *node) {
     while (node->store_links != NULL) {
         detach(node, node->store_links);
@@ -474,21 +492,7 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
     case STORE_INITIALIZE_END:
         return store_initialize_call(node, call);
     case STORE_DETACH:
-        if (call->marker == NULL) {
-            call->link->watch.is_stalled = false;
-            (void)store_record_announce(node, call->link, "",
-                                        now_ns); /* at worst a stale marker stays behind */
-        }
-        detach(node, call->link);
-        report_conditions(node);
-        report_progress(node);
-        report_zone_risk(node);
-        report_held_data(node);
-        if (node->store_links != NULL) {
-            await_data(node);
-        } else {
-            membership_can_refill(node->gossip->membership, false);
-        }
+        end_link(node, call, now_ns);
         break;
     case STORE_ANNOUNCE:
         if (call->link->tally < 0) { /* a marker brings the descriptor, once there is one */
