@@ -9,6 +9,7 @@
 #include "admin/server.h"
 #include "admin/support/log.h"
 #include "admin/common/clock.h"
+#include "base/caller_struct.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -29,14 +30,6 @@ struct embedded_admin {
     int stop_fd;
     pid_t pid;
 };
-
-/* Copies the part of an extensible struct that both sides know. */
-static void struct_read(void *out, size_t bytes, const void *given) {
-    const size_t given_bytes = given != NULL ? *(const size_t *)given : 0;
-    if (given_bytes > 0) {
-        memcpy(out, given, given_bytes < bytes ? given_bytes : bytes);
-    }
-}
 
 /* ---- settings ---- */
 
@@ -159,7 +152,10 @@ static enum henge_status embedded_open(struct embedded_admin *embedded, struct h
     sigset_t all, before;
     embedded->stop_fd = -1;
     embedded->pid = getpid();
-    struct_read(&embedded->log, sizeof(embedded->log), options->log);
+    if (!caller_struct_read(&embedded->log, sizeof(embedded->log),
+                            CALLER_STRUCT_FIRST_BYTES(struct henge_log, write), options->log)) {
+        return fail(HENGE_INVALID, "log", CALLER_STRUCT_UNKNOWN("henge_log"), reason);
+    }
     admin->options = settings;
     settings->is_embedded = true;
     settings->has_reload = options->reload != NULL;
@@ -196,10 +192,15 @@ enum henge_status henge_admin_open(struct henge_node *node, const struct henge_c
     char reason[HENGE_REASON_BYTES] = "";
     struct embedded_admin *embedded = NULL;
     enum henge_status status;
-    if (config->size_bytes == 0 || (given != NULL && given->size_bytes == 0)) {
+    if (config->size_bytes == 0 ||
+        (given != NULL && !caller_struct_has_size(given, sizeof(given->size_bytes)))) {
         status = fail(HENGE_INVALID, "size_bytes", "set it in the config and the options", reason);
+    } else if (!caller_struct_is_known(config, sizeof(*config))) {
+        status = fail(HENGE_INVALID, "config", CALLER_STRUCT_UNKNOWN("henge_config"), reason);
+    } else if (!caller_struct_read(&options, sizeof(options), sizeof(options.size_bytes), given)) {
+        status =
+            fail(HENGE_INVALID, "options", CALLER_STRUCT_UNKNOWN("henge_admin_options"), reason);
     } else {
-        struct_read(&options, sizeof(options), given);
         embedded = calloc(1, sizeof(*embedded));
         status = embedded != NULL ? embedded_open(embedded, node, config, &options, reason)
                                   : HENGE_NO_MEMORY;

@@ -1,5 +1,5 @@
 henge_room(base
-    SOURCES address.c assert.c caller_struct.c clock.c epoch.c hash.c heap.c histogram.c log.c log_pace.c logarithm.c
+    SOURCES address.c assert.c clock.c epoch.c hash.c heap.c histogram.c log.c log_pace.c logarithm.c
         descriptors.c detached.c mailbox.c map.c memory.c names.c networks.c parent_only.c pem.c
         plain_text.c queue.c random.c shared_bytes.c status.c
     LINK PkgConfig::CK PkgConfig::XXHASH Threads::Threads)

@@ -47,10 +47,9 @@ void memory_init(struct memory *memory, const struct henge_allocator *allocator)
                                                  .alloc = malloc_alloc,
                                                  .resize = malloc_resize,
                                                  .release = malloc_release};
-    if (allocator != NULL) {
-        caller_struct_read(&memory->allocator, sizeof(memory->allocator),
-                           CALLER_STRUCT_FIRST_BYTES(struct henge_allocator, release), allocator);
-    }
+    /* The public function that was given the allocator has rejected any unknown fields. */
+    (void)caller_struct_read(&memory->allocator, sizeof(memory->allocator),
+                             CALLER_STRUCT_FIRST_BYTES(struct henge_allocator, release), allocator);
     for (size_t tag = 0; tag < HENGE_MEMORY_TAG_COUNT; tag++) {
         atomic_init(&memory->held_bytes[tag], 0);
     }

@@ -5,6 +5,7 @@
  *
  * Invariant: the encoding is canonical. Loading and saving again gives the same bytes. */
 #include "ring/save.h"
+#include "base/caller_struct.h"
 #include "ring/ring_internal.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -132,6 +133,9 @@ static void write_ring(const struct henge_ring *ring, const struct order *order,
 enum henge_status henge_ring_save(const struct henge_ring *ring,
                                   const struct henge_allocator *allocator, void *bytes_out,
                                   size_t capacity) {
+    if (!caller_struct_is_known(allocator, sizeof(*allocator))) {
+        return HENGE_INVALID;
+    }
     if (capacity < henge_ring_saved_bytes(ring)) {
         return HENGE_FULL;
     }
@@ -371,6 +375,9 @@ static enum henge_status read_partitioned(struct memory *memory, const struct he
 
 enum henge_status henge_ring_load(const struct henge_allocator *allocator, const void *bytes,
                                   size_t size, struct henge_ring **ring_out) {
+    if (!caller_struct_is_known(allocator, sizeof(*allocator))) {
+        return HENGE_INVALID;
+    }
     struct bytes_reader reader = bytes_reader_of(bytes, size);
     struct header header;
     enum henge_status status = read_header(&reader, size, &header);

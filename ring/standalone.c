@@ -54,6 +54,10 @@ const char *ring_caller_member_problem(const struct henge_ring_member *members, 
     if (member.size_bytes != members->size_bytes) {
         return "size_bytes is not set in every member";
     }
+    if (!caller_struct_is_known((const char *)members + index * member.size_bytes,
+                                sizeof(member))) {
+        return CALLER_STRUCT_UNKNOWN("henge_ring_member");
+    }
     if (member.name == NULL || !member_name_fits(member.name)) {
         return "the name is missing or is not 1..63 bytes long";
     }
@@ -163,11 +167,10 @@ static enum henge_status build(const struct henge_ring_parameters *parameters,
                                const struct henge_ring_member *members, size_t count,
                                struct standalone *built) {
     struct henge_ring_parameters own = {.size_bytes = sizeof(own)};
-    if (parameters != NULL) {
-        if (!caller_struct_has_size(parameters, PARAMETERS_FIRST_BYTES)) {
-            return HENGE_INVALID;
-        }
-        caller_struct_read(&own, sizeof(own), PARAMETERS_FIRST_BYTES, parameters);
+    if ((parameters != NULL && !caller_struct_has_size(parameters, PARAMETERS_FIRST_BYTES)) ||
+        !caller_struct_read(&own, sizeof(own), PARAMETERS_FIRST_BYTES, parameters) ||
+        !caller_struct_is_known(own.allocator, sizeof(*own.allocator))) {
+        return HENGE_INVALID;
     }
     if ((unsigned)own.which > HENGE_RING_NEXT || count > SLOTS_MAX || !are_valid(members, count)) {
         return HENGE_INVALID;

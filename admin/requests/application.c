@@ -8,6 +8,8 @@
 #include "admin/common/health.h"
 #include "admin/common/json_tools.h"
 #include "admin/control/protocol.h"
+#include "base/caller_struct.h"
+#include "base/min_max.h"
 
 #include <henge/transfers.h>
 #include <stdlib.h>
@@ -26,8 +28,8 @@ static enum henge_status metrics_collect(void *context, char *reason_out, size_t
 struct application *application_create(const struct henge_admin_options *options,
                                        const struct henge_config *config, const char *node_name) {
     struct application *application = malloc(sizeof(*application));
-    struct henge_config *copy =
-        calloc(1, config->size_bytes > sizeof(*copy) ? config->size_bytes : sizeof(*copy));
+    const size_t config_bytes = max_of(config->size_bytes, sizeof(*config));
+    struct henge_config *copy = calloc(1, config_bytes);
     if (application == NULL || copy == NULL) {
         free(application);
         free(copy);
@@ -38,7 +40,8 @@ struct application *application_create(const struct henge_admin_options *options
         .node_name = node_name,
         .metrics = {.name = "metrics", .function = metrics_collect, .context = application},
         .ready = {.name = "ready", .function = options->ready, .context = options->context},
-        .config = copy};
+        .config = copy,
+        .config_bytes = config_bytes};
     return application;
 }
 
@@ -47,7 +50,7 @@ void application_destroy(struct application *application) {
         callback_finish(&application->metrics);
         callback_finish(&application->ready);
         callback_finish(&application->command);
-        explicit_bzero(application->config, sizeof(*application->config));
+        explicit_bzero(application->config, application->config_bytes);
         free(application->config);
         free(application->metrics_text);
         free(application);
@@ -193,13 +196,18 @@ json_t *application_read_settings(void *context, const struct admin_options *in_
     }
     enum henge_status status = callback_check_idle(&application->command, reason);
     if (status == HENGE_OK) {
+        memset(application->config, 0, application->config_bytes);
         *application->config = in_force->config;
+        application->config->size_bytes = application->config_bytes;
         application->command =
             (struct callback){.name = "reload", .function = config_update, .context = application};
         status = callback_run(&application->command, COMMAND_MS, reason);
     }
     if (status != HENGE_OK) {
         return failed("reload", status, reason);
+    }
+    if (!caller_struct_is_known(application->config, sizeof(*application->config))) {
+        return failed("reload", HENGE_INVALID, CALLER_STRUCT_UNKNOWN("henge_config"));
     }
     *fresh_out = *in_force;
     admin_options_take_config(fresh_out, application->config);

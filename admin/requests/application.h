@@ -22,6 +22,7 @@ struct application {
     /* Owned by the worker's thread. */
     struct callback command;
     struct henge_config *config; /* for `reload`; as large as the application's struct */
+    size_t config_bytes;
 };
 
 /* Returns NULL without memory. */

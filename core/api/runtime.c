@@ -48,7 +48,13 @@ enum henge_status henge_runtime_create(const struct henge_config *config,
     if (!config_check_key_file(config, reason, capacity)) {
         return HENGE_INVALID;
     }
-    struct henge_runtime *runtime = runtime_allocate(config, options);
+    struct runtime_hooks hooks;
+    const char *problem = runtime_hooks_read(options, &hooks);
+    if (problem != nullptr) {
+        snprintf(reason, capacity, "%s", problem);
+        return HENGE_INVALID;
+    }
+    struct henge_runtime *runtime = runtime_allocate(config, &hooks);
     if (runtime == NULL) {
         return HENGE_NO_MEMORY;
     }

@@ -15,36 +15,39 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The application's structs may come from another version: see base/caller_struct.h. */
-static void options_take(struct henge_runtime *runtime,
-                         const struct henge_runtime_options *options) {
-    struct henge_runtime_options own = {0};
-    if (options != NULL) {
-        caller_struct_read(&own, sizeof(own),
-                           CALLER_STRUCT_FIRST_BYTES(struct henge_runtime_options, thread_hooks),
-                           options);
+const char *runtime_hooks_read(const struct henge_runtime_options *given,
+                               struct runtime_hooks *hooks) {
+    struct henge_runtime_options options = {};
+    if (!caller_struct_read(&options, sizeof(options),
+                            CALLER_STRUCT_FIRST_BYTES(struct henge_runtime_options, thread_hooks),
+                            given)) {
+        return CALLER_STRUCT_UNKNOWN("henge_runtime_options");
     }
-    memory_init(&runtime->memory, own.allocator);
-    runtime->adapter = own.transport;
-    if (own.log != NULL) {
-        caller_struct_read(&runtime->log, sizeof(runtime->log),
-                           CALLER_STRUCT_FIRST_BYTES(struct henge_log, write), own.log);
+    *hooks = (struct runtime_hooks){.allocator = options.allocator, .adapter = options.transport};
+    if (!caller_struct_is_known(options.allocator, sizeof(*options.allocator))) {
+        return CALLER_STRUCT_UNKNOWN("henge_allocator");
     }
-    if (own.clock != NULL) {
-        caller_struct_read(&runtime->clock, sizeof(runtime->clock),
-                           CALLER_STRUCT_FIRST_BYTES(struct henge_clock, is_simulated), own.clock);
+    if (!caller_struct_read(&hooks->log, sizeof(hooks->log),
+                            CALLER_STRUCT_FIRST_BYTES(struct henge_log, write), options.log)) {
+        return CALLER_STRUCT_UNKNOWN("henge_log");
     }
-    if (own.thread_hooks != NULL) {
-        caller_struct_read(&runtime->thread_hooks, sizeof(runtime->thread_hooks),
-                           CALLER_STRUCT_FIRST_BYTES(struct henge_thread_hooks, stop),
-                           own.thread_hooks);
+    if (!caller_struct_read(&hooks->clock, sizeof(hooks->clock),
+                            CALLER_STRUCT_FIRST_BYTES(struct henge_clock, is_simulated),
+                            options.clock)) {
+        return CALLER_STRUCT_UNKNOWN("henge_clock");
     }
+    if (!caller_struct_read(&hooks->threads, sizeof(hooks->threads),
+                            CALLER_STRUCT_FIRST_BYTES(struct henge_thread_hooks, stop),
+                            options.thread_hooks)) {
+        return CALLER_STRUCT_UNKNOWN("henge_thread_hooks");
+    }
+    return nullptr;
 }
 
 struct henge_runtime *runtime_allocate(const struct henge_config *config,
-                                       const struct henge_runtime_options *options) {
+                                       const struct runtime_hooks *hooks) {
     struct memory first;
-    memory_init(&first, options != NULL ? options->allocator : NULL);
+    memory_init(&first, hooks->allocator);
     struct henge_runtime *runtime = memory_alloc_aligned(
         &first, sizeof(*runtime), alignof(struct henge_runtime), HENGE_MEMORY_CORE);
     if (runtime == NULL) {
@@ -56,7 +59,11 @@ struct henge_runtime *runtime_allocate(const struct henge_config *config,
     app_loop_init(&runtime->loop);
     runtime->controls.loop = &runtime->loop;
     control_close(&runtime->controls, NULL); /* until it starts */
-    options_take(runtime, options);
+    memory_init(&runtime->memory, hooks->allocator);
+    runtime->adapter = hooks->adapter;
+    runtime->log = hooks->log;
+    runtime->clock = hooks->clock;
+    runtime->thread_hooks = hooks->threads;
     maintainer_init(runtime);
     return runtime;
 }

@@ -57,8 +57,10 @@ bool stop_query_read(const struct henge_stop_query *given, struct henge_stop_que
                      char reason[HENGE_REASON_BYTES]) {
     const size_t first_bytes = CALLER_STRUCT_FIRST_BYTES(struct henge_stop_query, context);
     *query = (struct henge_stop_query){.size_bytes = sizeof(*query)};
-    if (given != NULL && caller_struct_has_size(given, first_bytes)) {
-        caller_struct_read(query, sizeof(*query), first_bytes, given);
+    if (given != NULL && caller_struct_has_size(given, first_bytes) &&
+        !caller_struct_read(query, sizeof(*query), first_bytes, given)) {
+        (void)snprintf(reason, HENGE_REASON_BYTES, CALLER_STRUCT_UNKNOWN("henge_stop_query"));
+        return false;
     }
     if (are_names(query->members, query->members_count) &&
         are_names(query->zones, query->zones_count) &&

@@ -31,7 +31,7 @@ void(henge_config_init)(struct henge_config *config, enum henge_preset preset) {
 
 void config_copy(struct henge_config *own, const struct henge_config *caller) {
     config_defaults(own, caller->preset);
-    caller_struct_read(own, sizeof(*own), CONFIG_FIRST_BYTES, caller);
+    (void)caller_struct_read(own, sizeof(*own), CONFIG_FIRST_BYTES, caller); /* see config_read */
     own->size_bytes = caller->size_bytes < sizeof(*own) ? caller->size_bytes : sizeof(*own);
     config_apply_policy(own); /* the application may have assigned the field itself */
 }
@@ -50,7 +50,7 @@ bool config_read(struct henge_config *own, const struct henge_config *caller,
                            "old; rebuild it with the headers of this one");
         return false;
     }
-    if (!caller_struct_is_known(caller, CONFIG_FIRST_BYTES, sizeof(*own))) {
+    if (!caller_struct_is_known(caller, sizeof(*own))) {
         report_add(report, "size_bytes: the application uses a setting that this libhenge does not "
                            "support; install the version that it was built against");
         return false;

@@ -159,7 +159,9 @@ enum henge_status henge_config_address(const struct henge_config *config, uint16
     struct report unused;
     uint32_t link = UINT32_MAX; /* the result has no interface, so none is looked up */
     report_init(&unused, NULL, 0);
-    config_copy(&own, config);
+    if (!config_read(&own, config, &unused)) {
+        return HENGE_INVALID;
+    }
     explicit_bzero(own.key, sizeof(own.key));
     if (!resolve(&own, "bind", family_of(own.advertise), address_out, &link, &unused)) {
         return HENGE_INVALID;

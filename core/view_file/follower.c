@@ -3,6 +3,7 @@
  * The file is copied and never mapped, because truncating a mapped file kills its readers with
  * SIGBUS, and overwriting it changes bytes that they have already validated. */
 #include "henge/follower.h"
+#include "base/caller_struct.h"
 #include "base/clock.h"
 #include "base/hash.h"
 #include "core/view_file/disk.h"
@@ -53,7 +54,8 @@ static void follower_free(struct henge_follower *follower) {
 
 enum henge_status henge_follower_create(const char *path, const struct henge_allocator *allocator,
                                         struct henge_follower **follower_out) {
-    if (path == NULL || path[0] == '\0' || strlen(path) >= PATH_MAX) {
+    if (path == NULL || path[0] == '\0' || strlen(path) >= PATH_MAX ||
+        !caller_struct_is_known(allocator, sizeof(*allocator))) {
         return HENGE_INVALID;
     }
     struct memory bare;

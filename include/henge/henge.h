@@ -56,8 +56,8 @@
  * - A struct whose first field is size_bytes is extensible: later versions may append fields. Set
  *   size_bytes to the size of the struct and zero the unused fields. `= {.size_bytes = sizeof(x)}`
  *   does both, as does henge_config_init for the config. A newer library uses defaults for fields
- *   that the caller's struct lacks. An older library ignores fields that it does not know, except
- *   in henge_config and henge_messenger_options, where it rejects any that is nonzero.
+ *   that the caller's struct lacks. An older one, from 0.9 on, rejects an input with HENGE_INVALID
+ *   if any byte beyond its own struct is nonzero. It never inspects padding or outputs.
  * - Every other struct keeps its size and field offsets. Additions use existing padding or come as
  *   new functions.
  *

@@ -23,8 +23,15 @@ unsigned henge_transport_check(const struct henge_transport_check *options) {
     static const struct check_case *const groups[] = {check_datagrams, check_streams,
                                                       check_endpoints};
     struct henge_transport_check own = {0};
-    caller_struct_read(&own, sizeof(own),
-                       CALLER_STRUCT_FIRST_BYTES(struct henge_transport_check, report), options);
+    if (!caller_struct_read(&own, sizeof(own),
+                            CALLER_STRUCT_FIRST_BYTES(struct henge_transport_check, report),
+                            options)) {
+        if (own.report != NULL) {
+            own.report(own.context, "the options of the check are supported",
+                       CALLER_STRUCT_UNKNOWN("henge_transport_check"));
+        }
+        return 1;
+    }
     struct check check = {.settings = world_settings(own.transport),
                           .address = own.address != NULL ? own.address : "127.0.0.1:0"};
     check.settings.adapter = own.adapter;

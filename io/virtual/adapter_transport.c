@@ -389,9 +389,12 @@ static enum henge_status adapter_create(struct transport *transport, char *reaso
     loop->events = (struct event_set){.epoll = -1, .wake_descriptor = -1};
     loop->slots = map_of(transport->memory, HENGE_MEMORY_NET);
     pthread_mutex_init(&loop->lock, NULL); /* cannot fail on Linux */
-    caller_struct_read(adapter, sizeof(*adapter),
-                       CALLER_STRUCT_FIRST_BYTES(struct henge_transport_adapter, close_stream),
-                       transport->settings.adapter);
+    if (!caller_struct_read(adapter, sizeof(*adapter),
+                            CALLER_STRUCT_FIRST_BYTES(struct henge_transport_adapter, close_stream),
+                            transport->settings.adapter)) {
+        reason_write(reason_out, reason_bytes, CALLER_STRUCT_UNKNOWN("henge_transport_adapter"));
+        return HENGE_INVALID;
+    }
     transport->name = adapter->name != NULL ? adapter->name : transport->name;
     const char *missing = missing_function(adapter);
     if (missing != NULL) {

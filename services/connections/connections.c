@@ -62,12 +62,10 @@ enum henge_status henge_connections_create(struct henge_node *node,
                                            const struct henge_connections_options *options,
                                            struct henge_connections **connections_out) {
     struct henge_connections_options own = {0};
-    if (options != NULL) {
-        caller_struct_read(
-            &own, sizeof(own),
-            CALLER_STRUCT_FIRST_BYTES(struct henge_connections_options, connections_max), options);
-    }
-    if (own.connections_max > HENGE_CONNECTIONS_MAX) {
+    const size_t first_bytes =
+        CALLER_STRUCT_FIRST_BYTES(struct henge_connections_options, connections_max);
+    if (!caller_struct_read(&own, sizeof(own), first_bytes, options) ||
+        own.connections_max > HENGE_CONNECTIONS_MAX) {
         return HENGE_INVALID;
     }
     if (!node_enter(node)) {

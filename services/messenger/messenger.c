@@ -249,12 +249,9 @@ enum henge_status henge_messenger_create(struct henge_node *node,
                                          const struct henge_messenger_options *options,
                                          struct henge_messenger **messenger_out) {
     struct henge_messenger_options own = {.size_bytes = sizeof(own)};
-    if (options != NULL) {
-        if (!caller_struct_has_size(options, OPTIONS_FIRST_BYTES) ||
-            !caller_struct_is_known(options, OPTIONS_FIRST_BYTES, sizeof(own))) {
-            return HENGE_INVALID;
-        }
-        caller_struct_read(&own, sizeof(own), OPTIONS_FIRST_BYTES, options);
+    if ((options != NULL && !caller_struct_has_size(options, OPTIONS_FIRST_BYTES)) ||
+        !caller_struct_read(&own, sizeof(own), OPTIONS_FIRST_BYTES, options)) {
+        return HENGE_INVALID;
     }
     if (!node_enter(node)) {
         return HENGE_STOPPED;

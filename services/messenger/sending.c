@@ -139,10 +139,16 @@ static enum henge_status connection_for(struct henge_messenger *messenger,
                                    : connection_look_up(messenger, message, connection_out);
 }
 
+/* An application that was built against this release needs only the first comparison. */
+static bool is_of_supported_version(const struct henge_message *message) {
+    return __builtin_expect(message->size_bytes == sizeof(*message), true) ||
+           (caller_struct_has_size(message, MESSAGE_FIRST_BYTES) &&
+            caller_struct_is_known(message, sizeof(*message)));
+}
+
 static bool has_valid_sizes(const struct henge_messenger *messenger,
                             const struct henge_message *message) {
-    return message->size_bytes >= MESSAGE_FIRST_BYTES &&
-           message->size_bytes < CALLER_STRUCT_BYTES_MAX &&
+    return is_of_supported_version(message) &&
            message->payload_bytes <= messenger->settings.message_bytes_max;
 }
 

@@ -46,9 +46,10 @@ static uint32_t or_default(uint32_t value, uint32_t default_value) {
 static bool options_read(const struct henge_sessions_options *given,
                          struct henge_sessions_options *options) {
     *options = (struct henge_sessions_options){.size_bytes = sizeof(*options)};
-    if (given != NULL) {
-        caller_struct_read(options, sizeof(*options),
-                           CALLER_STRUCT_FIRST_BYTES(struct henge_sessions_options, ring), given);
+    if (!caller_struct_read(options, sizeof(*options),
+                            CALLER_STRUCT_FIRST_BYTES(struct henge_sessions_options, ring),
+                            given)) {
+        return false;
     }
     options->name = options->name == NULL ? "sessions" : options->name;
     options->sessions_max = or_default(options->sessions_max, 65536);

@@ -49,9 +49,10 @@ static uint32_t or_default(uint32_t value, uint32_t default_value) {
 static bool options_read(const struct henge_transfers_options *given,
                          struct henge_transfers_options *options) {
     *options = (struct henge_transfers_options){.size_bytes = sizeof(*options)};
-    if (given != NULL) {
-        caller_struct_read(options, sizeof(*options),
-                           CALLER_STRUCT_FIRST_BYTES(struct henge_transfers_options, role), given);
+    if (!caller_struct_read(options, sizeof(*options),
+                            CALLER_STRUCT_FIRST_BYTES(struct henge_transfers_options, role),
+                            given)) {
+        return false;
     }
     options->name = options->name == NULL ? STORE_DEFAULT_NAME : options->name;
     options->role = options->role == NULL ? "" : options->role;

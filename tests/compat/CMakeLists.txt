@@ -46,6 +46,7 @@ target_link_libraries(test_mixed_lists PRIVATE transfers runtime simulation PkgC
 henge_compat_test(build released)
 henge_compat_test(daemons daemons.sh WAITS 50
     ARGUMENTS $<TARGET_FILE:test_compat> ${HENGE_RESULTS}/compat_daemons.tap)
+henge_compat_test(layouts layouts.py)
 henge_compat_test(tokens tokens.py WAITS 10)
 henge_compat_test(lists lists.sh NEEDS test_mixed_lists ARGUMENTS $<TARGET_FILE:test_mixed_lists>)
 henge_compat_test(messengers messengers.sh NEEDS henge_shared)

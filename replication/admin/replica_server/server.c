@@ -3,6 +3,7 @@
  * A replica can stop by itself, after a drain or a failure, so a supervisor thread does the
  * shutdown. It frees nothing that the application may still be using. This directory uses only the
  * public API. */
+#include "base/caller_struct.h"
 #include "replication/admin/replica_server/commands.h"
 #include "replication/admin/replica_server/signals.h"
 #include "replication/admin/replica_server/workers.h"
@@ -50,14 +51,34 @@ static enum henge_status fail(enum henge_status status, const char *text,
     return status;
 }
 
-/* Copies the fields that both sides know. Returns false if `given` lacks its size_bytes. */
-static bool struct_read(void *out, size_t bytes, const void *given) {
-    const size_t given_bytes = given != NULL ? *(const size_t *)given : 0;
-    if (given_bytes > 0) {
-        memcpy(out, given, given_bytes < bytes ? given_bytes : bytes);
-    }
+/* Copies the fields that both sides know. Sets *problem on failure, to `if_unknown` if `given` uses
+ * another field. */
+static void struct_read(void *out, size_t bytes, const void *given, const char *if_unknown,
+                        const char **problem) {
     *(size_t *)out = bytes;
-    return given == NULL || given_bytes > 0;
+    if (given != NULL && !caller_struct_has_size(given, sizeof(size_t))) {
+        *problem = "set size_bytes in the options and in each struct";
+    } else if (!caller_struct_read(out, bytes, sizeof(size_t), given)) {
+        *problem = if_unknown;
+    }
+}
+
+/* Continues after an error, so that settings_free finds the store. Returns NULL or an error. */
+static const char *structs_read(const struct henge_server_options *given, struct settings *settings,
+                                struct henge_admin_options *admin) {
+    struct henge_server_options *server = &settings->server;
+    const char *problem = nullptr;
+    struct_read(server, sizeof(*server), given, CALLER_STRUCT_UNKNOWN("henge_server_options"),
+                &problem);
+    struct_read(&settings->config, sizeof(settings->config), server->config,
+                CALLER_STRUCT_UNKNOWN("henge_config"), &problem);
+    struct_read(&settings->runtime, sizeof(settings->runtime), server->runtime,
+                CALLER_STRUCT_UNKNOWN("henge_runtime_options"), &problem);
+    struct_read(&settings->replica, sizeof(settings->replica), server->replica,
+                CALLER_STRUCT_UNKNOWN("henge_replica_options"), &problem);
+    struct_read(admin, sizeof(*admin), server->admin, CALLER_STRUCT_UNKNOWN("henge_admin_options"),
+                &problem);
+    return problem;
 }
 
 static enum henge_status settings_read(const struct henge_server_options *given,
@@ -70,12 +91,9 @@ static enum henge_status settings_read(const struct henge_server_options *given,
     struct henge_config *config = &settings->config;
     struct henge_admin_options *admin = &commands->given;
     henge_config_init(config, HENGE_PRESET_LAN);
-    if (!struct_read(&settings->server, sizeof(*server), given) ||
-        !struct_read(config, sizeof(*config), server->config) ||
-        !struct_read(&settings->runtime, sizeof(settings->runtime), server->runtime) ||
-        !struct_read(replica, sizeof(*replica), server->replica) ||
-        !struct_read(admin, sizeof(*admin), server->admin)) {
-        return fail(HENGE_INVALID, "set size_bytes in the options and in each struct", reason);
+    const char *problem = structs_read(given, settings, admin);
+    if (problem != nullptr) {
+        return fail(HENGE_INVALID, problem, reason);
     }
     if (server->open == NULL || replica->storages != NULL || replica->messenger != NULL) {
         return fail(HENGE_INVALID, "a server needs `open`, and no storages or messenger", reason);

@@ -26,6 +26,22 @@ static uint64_t or_default(uint64_t value, uint64_t fallback) {
 
 /* --- Creation --- */
 
+/* Reads both structs even if it fails, because the caller must then close the topology's store. */
+static enum henge_status options_read(const struct henge_replica_options *given,
+                                      struct henge_replica_options *options,
+                                      struct henge_topology_options *topology, char *reason) {
+    const bool is_known = caller_struct_read(
+        options, sizeof(*options),
+        CALLER_STRUCT_FIRST_BYTES(struct henge_replica_options, message_event), given);
+    if (!caller_struct_read(topology, sizeof(*topology),
+                            CALLER_STRUCT_FIRST_BYTES(struct henge_topology_options, is_observer),
+                            options->topology)) {
+        return fail(HENGE_INVALID, CALLER_STRUCT_UNKNOWN("henge_topology_options"), reason);
+    }
+    return is_known ? HENGE_OK
+                    : fail(HENGE_INVALID, CALLER_STRUCT_UNKNOWN("henge_replica_options"), reason);
+}
+
 static enum henge_status options_complete(struct henge_replica_options *options, char *reason) {
     options->shards = (uint32_t)or_default(options->shards, 1);
     options->key_bytes_max = (uint32_t)or_default(options->key_bytes_max, 64 << 10);
@@ -67,8 +83,9 @@ static enum henge_status shards_create(struct henge_replica *replica,
         const size_t first_bytes = CALLER_STRUCT_FIRST_BYTES(struct henge_storage, sync);
         const void *given = (const char *)storages + i * storages->size_bytes;
         struct henge_storage storage = {.size_bytes = sizeof(storage)};
-        if (caller_struct_has_size(given, first_bytes)) {
-            caller_struct_read(&storage, sizeof(storage), first_bytes, given);
+        if (caller_struct_has_size(given, first_bytes) &&
+            !caller_struct_read(&storage, sizeof(storage), first_bytes, given)) {
+            return fail(HENGE_INVALID, CALLER_STRUCT_UNKNOWN("henge_storage"), reason);
         }
         if (storage.get == NULL || storage.scan == NULL || storage.merge == NULL ||
             storage.remove == NULL || storage.save == NULL || storage.sync == NULL) {
@@ -176,18 +193,11 @@ enum henge_status henge_replica_create(struct henge_node *node,
     struct henge_replica_options options = {.size_bytes = sizeof(options)};
     struct henge_topology_options topology = {.size_bytes = sizeof(topology)};
     struct henge_replica *replica = NULL;
-    if (given != NULL) {
-        const size_t first_bytes =
-            CALLER_STRUCT_FIRST_BYTES(struct henge_replica_options, message_event);
-        caller_struct_read(&options, sizeof(options), first_bytes, given);
-    }
-    if (options.topology != NULL) {
-        caller_struct_read(&topology, sizeof(topology),
-                           CALLER_STRUCT_FIRST_BYTES(struct henge_topology_options, is_observer),
-                           options.topology);
-    }
+    enum henge_status status = options_read(given, &options, &topology, reason);
     const bool has_tombstone_age = options.tombstone_age_s != 0;
-    enum henge_status status = options_complete(&options, reason);
+    if (status == HENGE_OK) {
+        status = options_complete(&options, reason);
+    }
     if (status == HENGE_OK && (replica = replica_allocate(node, &options)) == NULL) {
         status = HENGE_NO_MEMORY;
     }

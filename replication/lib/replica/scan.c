@@ -24,12 +24,10 @@ static bool fits_kind(const struct henge_scan *scan) {
 bool scan_read(const struct henge_replica *replica, const struct henge_scan *given,
                struct henge_scan *scan_out) {
     struct henge_scan scan = {.size_bytes = sizeof(scan)};
-    /* To ignore a field of a later release would run another scan. */
     if (!caller_struct_has_size(given, FIRST_BYTES) ||
-        !caller_struct_is_known(given, FIRST_BYTES, sizeof(scan))) {
+        !caller_struct_read(&scan, sizeof(scan), FIRST_BYTES, given)) {
         return false;
     }
-    caller_struct_read(&scan, sizeof(scan), FIRST_BYTES, given);
     scan.keys_max = scan.keys_max != 0 ? min_of(scan.keys_max, HENGE_PAGE_KEYS_MAX) : PAGE_KEYS;
     *scan_out = scan;
     return scan.done != NULL && fits_kind(&scan) &&

@@ -68,11 +68,8 @@ bool operation_copy(const struct henge_operation *given, struct henge_operation 
         return true;
     }
     *operation_out = (struct henge_operation){.size_bytes = sizeof(*operation_out)};
-    if (!caller_struct_has_size(given, FIRST_BYTES)) {
-        return false;
-    }
-    caller_struct_read(operation_out, sizeof(*operation_out), FIRST_BYTES, given);
-    return true;
+    return caller_struct_has_size(given, FIRST_BYTES) &&
+           caller_struct_read(operation_out, sizeof(*operation_out), FIRST_BYTES, given);
 }
 
 bool operation_read(const struct henge_replica *replica, const struct henge_operation *given,
@@ -92,12 +89,10 @@ bool terms_read(const struct henge_operation *operation, const struct henge_term
                 struct henge_terms *terms_out) {
     const size_t first_bytes = CALLER_STRUCT_FIRST_BYTES(struct henge_terms, info_out);
     *terms_out = (struct henge_terms){.size_bytes = sizeof(*terms_out)};
-    /* To ignore a term of a later release would execute another operation. */
     if (given == NULL || !caller_struct_has_size(given, first_bytes) ||
-        !caller_struct_is_known(given, first_bytes, sizeof(*terms_out))) {
+        !caller_struct_read(terms_out, sizeof(*terms_out), first_bytes, given)) {
         return false;
     }
-    caller_struct_read(terms_out, sizeof(*terms_out), first_bytes, given);
     return !terms_have_expiry(terms_out) || operation->kind == HENGE_OP_PUT;
 }
 

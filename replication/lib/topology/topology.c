@@ -34,15 +34,19 @@ static enum henge_status options_read(const struct henge_topology_options *given
                                       struct henge_topology_store *store, char *reason) {
     *options = (struct henge_topology_options){.size_bytes = sizeof(*options)};
     *store = (struct henge_topology_store){.size_bytes = sizeof(*store), .fd = -1};
-    if (given != NULL) {
-        caller_struct_read(options, sizeof(*options),
-                           CALLER_STRUCT_FIRST_BYTES(struct henge_topology_options, is_observer),
-                           given);
+    /* The store is read even if the options are not known, so that it gets closed. */
+    const bool is_known = caller_struct_read(
+        options, sizeof(*options),
+        CALLER_STRUCT_FIRST_BYTES(struct henge_topology_options, is_observer), given);
+    if (!caller_struct_read(store, sizeof(*store),
+                            CALLER_STRUCT_FIRST_BYTES(struct henge_topology_store, close),
+                            options->store)) {
+        return fail(HENGE_INVALID, CALLER_STRUCT_UNKNOWN("henge_topology_store"), reason);
+    }
+    if (!is_known) {
+        return fail(HENGE_INVALID, CALLER_STRUCT_UNKNOWN("henge_topology_options"), reason);
     }
     if (options->store != NULL) {
-        caller_struct_read(store, sizeof(*store),
-                           CALLER_STRUCT_FIRST_BYTES(struct henge_topology_store, close),
-                           options->store);
         if (store->begin == NULL || store->take_result == NULL) {
             return fail(HENGE_INVALID, "the store needs `begin` and `take_result`", reason);
         }
@@ -309,7 +313,9 @@ static enum henge_status changes_read(struct henge_topology *topology,
             return fail(HENGE_INVALID, "set size_bytes in every struct henge_change", reason);
         }
         changes[i].size_bytes = sizeof(changes[i]);
-        caller_struct_read(&changes[i], sizeof(changes[i]), first_bytes, element);
+        if (!caller_struct_read(&changes[i], sizeof(changes[i]), first_bytes, element)) {
+            return fail(HENGE_INVALID, CALLER_STRUCT_UNKNOWN("henge_change"), reason);
+        }
     }
     return changes != NULL ? HENGE_OK : HENGE_NO_MEMORY;
 }

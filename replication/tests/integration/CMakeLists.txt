@@ -61,6 +61,8 @@ endif()
 henge_integration_test(test_server TIER quick
     SOURCES test_server.c LINK henge_admin_shared henge_stores_shared)
 henge_waits(5 test_server)
+henge_unit_test(test_later_fields TIER quick
+    SOURCES test_later_fields.c LINK henge_admin_shared henge_stores_shared)
 if(HENGE_SANITIZE STREQUAL "")
     henge_integration_test(server_cpp TIER ci SCRIPT server_cpp.sh)
     henge_waits(5 server_cpp)

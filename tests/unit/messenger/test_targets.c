@@ -1,5 +1,6 @@
 /* Messages that name a service, and messages for the first live owner. */
 #include "services/messenger/messenger_internal.h"
+#include "tests/support/later.h"
 #include "tests/support/nodes.h"
 #include "tests/unit/messenger/messenger_world.h"
 #include <criterion/criterion.h>
@@ -97,6 +98,23 @@ Test(messenger_targets, a_struct_without_the_field_goes_to_the_own_service) {
     struct henge_message message = message_to(1, SERVICE);
     message.size_bytes = offsetof(struct henge_message, service);
     cr_expect_eq(ask(message).status, HENGE_OK);
+}
+
+Test(messenger_targets, fields_of_a_later_release_must_be_zero) {
+    struct henge_messenger *messenger = world.messengers[0];
+    const struct henge_message message = message_to(1, 0);
+    const struct henge_message *used = LATER(message, 1);
+    cr_expect_eq(henge_send(messenger, used), HENGE_INVALID);
+    cr_expect_eq(henge_request(messenger, used, NULL), HENGE_INVALID);
+    cr_expect_eq(henge_send_with_header(messenger, used, "h", 1), HENGE_INVALID);
+    cr_expect_eq(henge_request_with_header(messenger, used, "h", 1, NULL), HENGE_INVALID);
+
+    struct henge_message *unused = LATER(message, 0);
+    const size_t padding_at = offsetof(struct henge_message, has_service) + sizeof(bool);
+    memset((char *)unused + padding_at, 0xa5, sizeof(message) - padding_at);
+    cr_expect_eq(henge_send(messenger, unused), HENGE_OK);
+    unused->size_bytes = sizeof(message);
+    cr_expect_eq(henge_send(messenger, unused), HENGE_OK);
 }
 
 /* Sends a request to the wrong member, as a sender with an old ring does. */

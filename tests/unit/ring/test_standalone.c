@@ -167,20 +167,22 @@ Test(standalone, ring_is_not_built_of_invalid_members) {
 }
 
 /* The program was built with a later header, whose struct has further fields. */
-Test(standalone, ring_ignores_fields_of_later_versions) {
+Test(standalone, fields_of_later_versions_must_be_zero) {
     struct later {
         struct henge_ring_member member;
         uint64_t something[3];
     };
     struct world *world = world_regular(20, 3, 10);
     struct henge_ring_member *members = world_plain(world);
-    struct later later[20];
-    memset(later, 0xff, sizeof(later));
+    struct later later[20] = {};
     for (size_t i = 0; i < 20; i++) {
         later[i].member = members[i];
         later[i].member.size_bytes = sizeof(later[i]);
     }
     struct henge_ring *ring = NULL;
+    later[19].something[2] = UINT64_MAX;
+    cr_assert(henge_ring_build(NULL, &later[0].member, 20, &ring) == HENGE_INVALID);
+    later[19].something[2] = 0;
     cr_assert(henge_ring_build(NULL, &later[0].member, 20, &ring) == HENGE_OK);
     struct henge_ring *known = world_plain_ring(world, HENGE_RING_CURRENT);
     cr_assert_eq(henge_ring_fingerprint(ring), henge_ring_fingerprint(known));

@@ -62,8 +62,8 @@ henge_unit_test(test_program_loop TIER quick
     LINK runtime)
 
 henge_unit_test(test_program_versions TIER quick
-    SOURCES test_program_versions.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
-    LINK runtime)
+    SOURCES test_later_fields.c test_program_versions.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
+    LINK connections messenger sessions transfers runtime)
 
 henge_unit_test(test_seed_source TIER quick SOURCES test_seed_source.c LINK runtime)
 

@@ -139,19 +139,17 @@ static void count_thread(void *context, const char *name) {
     (void)context;
 }
 
-static size_t smaller(size_t one, size_t other) {
-    return one < other ? one : other;
-}
-
 /* With `more` bytes behind each struct. Programs that never set size_bytes have always worked. A
  * later program sets the fields that it does not use to zero, also those that came after the first
- * release. Fields that this library does not know may have any value. */
+ * release. */
 static void use_options(size_t more, bool is_size_said) {
     unsigned lines = 0;
     struct henge_log *log = struct_room(LOG_BYTES + more);
     struct henge_thread_hooks *hooks = struct_room(HOOKS_BYTES + more);
     struct henge_runtime_options *options = struct_room(OPTIONS_BYTES + more);
-    memset(options, 0, smaller(OPTIONS_BYTES + more, sizeof(*options)));
+    memset(options, 0, OPTIONS_BYTES + more);
+    memset((char *)log + LOG_BYTES, 0, more);
+    memset((char *)hooks + HOOKS_BYTES, 0, more);
     log->size_bytes = is_size_said ? LOG_BYTES + more : 0;
     log->context = &lines;
     log->level = HENGE_LOG_DEBUG;
@@ -161,7 +159,7 @@ static void use_options(size_t more, bool is_size_said) {
     hooks->stop = count_thread;
     options->size_bytes = is_size_said ? OPTIONS_BYTES + more : 0;
     struct henge_allocator *allocator = struct_room(ALLOCATOR_BYTES + more);
-    memset(allocator, 0, smaller(ALLOCATOR_BYTES + more, sizeof(*allocator)));
+    memset(allocator, 0, ALLOCATOR_BYTES + more);
     allocator->size_bytes = is_size_said ? ALLOCATOR_BYTES + more : 0;
     allocator->alloc = block_take;
     allocator->resize = block_resize;

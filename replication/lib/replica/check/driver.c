@@ -93,11 +93,9 @@ const char *check_options_read(const struct henge_storage_check *given,
                                struct henge_storage_check *check) {
     const char *temporary = getenv("TMPDIR");
     *check = (struct henge_storage_check){.size_bytes = sizeof(*check)};
-    if (given != NULL) {
-        caller_struct_read(check, sizeof(*check),
-                           CALLER_STRUCT_FIRST_BYTES(struct henge_storage_check, timeout_ms),
-                           given);
-    }
+    const bool is_known = caller_struct_read(
+        check, sizeof(*check), CALLER_STRUCT_FIRST_BYTES(struct henge_storage_check, timeout_ms),
+        given);
     if (check->directory == NULL) {
         check->directory = temporary != NULL && temporary[0] != '\0' ? temporary : "/tmp";
     }
@@ -105,6 +103,9 @@ const char *check_options_read(const struct henge_storage_check *given,
     check->key_bytes_max = check->key_bytes_max != 0 ? check->key_bytes_max : 64 << 10;
     check->value_bytes_max = check->value_bytes_max != 0 ? check->value_bytes_max : 1 << 20;
     check->timeout_ms = check->timeout_ms != 0 ? check->timeout_ms : 30000;
+    if (!is_known) {
+        return CALLER_STRUCT_UNKNOWN("henge_storage_check");
+    }
     if (check->open == NULL || check->close == NULL) {
         return "the `open` and `close` hooks are required";
     }

@@ -384,20 +384,28 @@ static void run(struct cluster *cluster) {
     simstore_clear(&cluster->store);
 }
 
+/* Returns NULL or an error. */
+static const char *simulation_read(const struct henge_simulation *given, struct world *world) {
+    struct henge_simulation *options = &world->options;
+    if (!caller_struct_read(options, sizeof(*options),
+                            CALLER_STRUCT_FIRST_BYTES(struct henge_simulation, log), given)) {
+        return CALLER_STRUCT_UNKNOWN("henge_simulation");
+    }
+    options->duration_s = options->duration_s != 0 ? options->duration_s : 60;
+    return caller_struct_read(&world->log, sizeof(world->log),
+                              CALLER_STRUCT_FIRST_BYTES(struct henge_log, write), options->log)
+               ? nullptr
+               : CALLER_STRUCT_UNKNOWN("henge_log");
+}
+
 unsigned henge_storage_simulate(const struct henge_storage_check *check,
                                 const struct henge_simulation *simulation,
                                 struct henge_simulation_stats *stats_out) {
     struct arena arena = {0};
     struct cluster *cluster = arena_alloc(&arena, sizeof(*cluster));
     struct world *world = &cluster->world;
-    struct henge_simulation *options = &world->options;
     const char *problem = check_options_read(check, &world->check);
-    if (simulation != NULL) {
-        caller_struct_read(options, sizeof(*options),
-                           CALLER_STRUCT_FIRST_BYTES(struct henge_simulation, log), simulation);
-    }
-    options->duration_s = options->duration_s != 0 ? options->duration_s : 60;
-    world->log = options->log != NULL ? *options->log : world->log;
+    problem = problem != NULL ? problem : simulation_read(simulation, world);
     if (problem == NULL) {
         run(cluster);
         problem = is_running(cluster) ? NULL : world->problem;

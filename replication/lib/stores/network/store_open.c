@@ -1,6 +1,7 @@
 /* henge_store_open: chooses a backend by the URL's scheme. A build that does not define
  * HENGE_NETWORK_STORES needs only this file. Reasons never quote a URL that has not been validated,
  * because it may contain a password. */
+#include "base/caller_struct.h"
 #include "replication/lib/stores/network/network_store.h"
 
 #include <henge/topology.h>
@@ -37,6 +38,10 @@ static enum henge_status open_url(const char *url,
     for (size_t i = 0; i < sizeof(schemes) / sizeof(schemes[0]); i++) {
         if (starts_with(url, schemes[i].prefix)) {
 #ifdef HENGE_NETWORK_STORES
+            if (!caller_struct_is_known(credentials, sizeof(*credentials))) {
+                return store_explain(HENGE_INVALID, reason_out, reason_bytes,
+                                     CALLER_STRUCT_UNKNOWN("henge_store_credentials"));
+            }
             return network_store_open(&schemes[i], url, credentials, is_strict, store_out,
                                       reason_out, reason_bytes);
 #else
@@ -64,6 +69,10 @@ enum henge_status henge_store_open(const char *url,
 static enum henge_status open_configured(const struct henge_config *config, bool is_strict,
                                          struct henge_topology_store *store_out, char *reason_out,
                                          size_t reason_bytes) {
+    if (!caller_struct_is_known(config, sizeof(*config))) {
+        return store_explain(HENGE_INVALID, reason_out, reason_bytes,
+                             CALLER_STRUCT_UNKNOWN("henge_config"));
+    }
     const struct henge_store_credentials credentials = {.size_bytes = sizeof(credentials),
                                                         .ca_file = config->topology_ca_file,
                                                         .cert_file = config->topology_cert_file,

@@ -10,6 +10,7 @@
  * and from their stores. No write is made in its epoch, because a restarted primary waits for a
  * later one. */
 #include "henge/backup.h"
+#include "base/caller_struct.h"
 #include "base/hash.h"
 #include "base/parent_only.h"
 #include "replication/lib/topology/coordinator/salt_tag.h"
@@ -311,8 +312,10 @@ enum henge_status henge_topology_import(const struct henge_config *config, const
     restore_id = restore_id != NULL ? restore_id : "";
     memory_init(&import.memory, NULL);
     (void)data_file_path(&import.file, import.path);
-    if (config->name[0] == '\0' || config->data_dir[0] == '\0' || record == NULL ||
-        (flags & ~(unsigned)(HENGE_IMPORT_DRY_RUN | HENGE_IMPORT_FORCE)) != 0) {
+    if (!caller_struct_is_known(config, sizeof(*config))) {
+        status = fail(&import, HENGE_INVALID, CALLER_STRUCT_UNKNOWN("henge_config"));
+    } else if (config->name[0] == '\0' || config->data_dir[0] == '\0' || record == NULL ||
+               (flags & ~(unsigned)(HENGE_IMPORT_DRY_RUN | HENGE_IMPORT_FORCE)) != 0) {
         status = fail(&import, HENGE_INVALID,
                       "an import needs a name, a data_dir, a record and known flags");
     } else if (restore_id[0] == '\0' && (flags & HENGE_IMPORT_DRY_RUN) == 0) {

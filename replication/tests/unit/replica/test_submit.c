@@ -1,6 +1,7 @@
 /* What henge_shard_submit accepts, and cancelling what it has accepted. */
 #include "replication/tests/unit/replica/members.h"
 #include "replication/tests/unit/replica/traffic.h"
+#include "tests/support/later.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -252,4 +253,17 @@ Test(submit, a_long_outage_causes_no_backpressure_under_a_light_load) {
     counts = traffic_measure(1000);
     cr_expect(counts.done >= client->per_s * 95 / 100 && counts_failed(&counts) == 0, "%s",
               counts_text(&counts));
+}
+
+Test(submit, fields_of_a_later_release_must_be_zero) {
+    struct call call = {};
+    traffic_form(3);
+    const struct henge_operation operation =
+        operation_of(&call, HENGE_OP_UPDATE, traffic_key(0, 0));
+    cr_expect_eq(henge_shard_submit(shard_of(1), LATER(operation, 1)), HENGE_INVALID);
+    cr_expect_eq(henge_replica_submit(replicas.members[1].replica, LATER(operation, 1)),
+                 HENGE_INVALID);
+    cr_expect_eq(henge_shard_submit(shard_of(1), LATER(operation, 0)), HENGE_OK);
+    REPLICAS_AWAIT(call.completions == 1);
+    cr_expect_eq(read_number(traffic_key(0, 0)), 1);
 }
