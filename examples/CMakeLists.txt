@@ -25,7 +25,7 @@ if(TARGET henge_static)
         add_executable(example_quorum
             quorum/admin.c quorum/changes.c quorum/disk.c quorum/http.c quorum/loop.c quorum/main.c
             quorum/mover.c quorum/quorum.c quorum/record.c quorum/repair.c quorum/replica.c quorum/rpc.c
-            quorum/writer.c)
+            quorum/upload.c quorum/writer.c)
         target_link_libraries(example_quorum PRIVATE
             henge_admin_shared PkgConfig::QUORUM_LMDB PkgConfig::MICROHTTPD Threads::Threads)
     endif()

@@ -4,8 +4,12 @@
  *
  * A client connects and sends a key on one line. A worker increments that key on its first live
  * owner, and replies with its own PID, the owner's name and the new value. SIGHUP replaces the
- * workers, and SIGTERM stops them. docs/followers.md shows how to set up the servers. */
+ * workers, and SIGTERM stops them. docs/followers.md shows how to set up the servers.
+ *
+ * Clients are not authenticated, so an address other than loopback needs
+ * STORE_INSECURE_CLIENTS=yes. */
 #include <henge/henge.h>
+#include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -128,12 +132,30 @@ static void run_workers(struct henge_follower *follower, int listener) {
     }
 }
 
+static bool may_listen_on(const struct henge_address *address) {
+    const char *is_insecure = getenv("STORE_INSECURE_CLIENTS");
+    if (is_insecure != NULL && strcmp(is_insecure, "yes") == 0) {
+        return true;
+    }
+    return address->family == 4 ? address->bytes[0] == IN_LOOPBACKNET
+                                : memcmp(address->bytes, &in6addr_loopback, 16) == 0;
+}
+
 int main(int argc, char **argv) {
     struct henge_address own;
     struct henge_follower *follower;
     if (argc != 3 || henge_address_parse(argv[2], &own) != HENGE_OK ||
         henge_follower_create(argv[1], NULL, &follower) != HENGE_OK) {
         fprintf(stderr, "usage: %s VIEW_FILE ADDRESS:PORT\n", argv[0]);
+        return 2;
+    }
+    if (!may_listen_on(&own)) {
+        fprintf(stderr,
+                "other machines could change any key through %s, because clients are not "
+                "authenticated. Listen on 127.0.0.1, or set STORE_INSECURE_CLIENTS=yes on a "
+                "trusted network\n",
+                argv[2]);
+        henge_follower_destroy(follower);
         return 2;
     }
     struct sockaddr_storage address;

@@ -7,21 +7,21 @@
 
 #include "quorum.h"
 
-#include <microhttpd.h>
+struct http;
 
 /* Returns the socket for store->listener. */
 int http_listen(const struct henge_address *address);
 
-struct MHD_Daemon *http_start(struct coordinator *coordinator);
+struct http *http_start(struct coordinator *coordinator);
 
 /* Closes the connections. Their operations must have finished. */
-void http_stop(struct MHD_Daemon *http);
+void http_stop(struct http *http);
 
 /* Returns a descriptor that is readable when http_run has work. */
-int http_fd(struct MHD_Daemon *http);
+int http_fd(struct http *http);
 
 /* Starts the operations of new requests, and responds to those that have finished. Returns the time
  * at which it must be called again. */
-uint64_t http_run(struct MHD_Daemon *http);
+uint64_t http_run(struct http *http);
 
 #endif

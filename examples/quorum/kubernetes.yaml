@@ -88,7 +88,7 @@ spec:
             httpGet: {path: /healthz, port: 7980}
             timeoutSeconds: 3
           resources: # no CPU limit, because a throttled node answers probes late
-            requests: {cpu: 100m, memory: 128Mi}
+            requests: {cpu: 100m, memory: 576Mi} # 128Mi, and the 448Mi that clients can take: see README.md
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -36,7 +36,7 @@ void loop_run(struct worker *worker) {
         .worker = worker,
         .coordinator = {.worker = worker, .replica = &loop.replica, .retry_ns = NEVER},
         .replica = {.worker = worker}};
-    struct MHD_Daemon *http = http_start(&loop.coordinator);
+    struct http *http = http_start(&loop.coordinator);
 
     while (!worker->store->is_stopping || has_work(&loop)) {
         replica_acknowledge(&loop.replica);

@@ -5,6 +5,7 @@
 
 #include <err.h>
 #include <errno.h>
+#include <netinet/in.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -58,6 +59,34 @@ static const char *client_token(void) {
         errx(EXIT_USAGE, "set STORE_TOKEN to one word, such as that of 'openssl rand -hex 32'");
     }
     return token;
+}
+
+static bool yes_no_setting(const char *name) {
+    const char *text = getenv(name);
+    if (text != NULL && strcmp(text, "yes") != 0 && strcmp(text, "no") != 0) {
+        errx(EXIT_USAGE, "%s must be yes or no", name);
+    }
+    return text != NULL && strcmp(text, "yes") == 0;
+}
+
+static bool is_loopback(const struct henge_address *address) {
+    return address->family == 4 ? address->bytes[0] == IN_LOOPBACKNET
+                                : memcmp(address->bytes, &in6addr_loopback, 16) == 0;
+}
+
+/* Other machines must authenticate, unless the operator has opted out. In an insecure cluster they
+ * can read and write as members anyway. */
+static void check_exposure(const struct henge_address *address, const char *token,
+                           const struct henge_config *config) {
+    const bool is_insecure = yes_no_setting("STORE_INSECURE_CLIENTS") || config->insecure != 0;
+    if (token == NULL && !is_insecure && !is_loopback(address)) {
+        char name[HENGE_ADDRESS_TEXT_BYTES];
+        errx(EXIT_USAGE,
+             "other machines could read and delete all data through %s, because it is not on "
+             "loopback and requires no credentials. Set STORE_TOKEN, or listen on 127.0.0.1. On a "
+             "trusted network, you can set STORE_INSECURE_CLIENTS=yes instead",
+             henge_address_format(address, name));
+    }
 }
 
 /* Each loop has connections to every member, and to its clients. */
@@ -191,6 +220,7 @@ int main(int argc, char **argv) {
                           .token = client_token(),
                           .is_restored = is_restored};
     load_config(&config);
+    check_exposure(&address, store.token, &config);
     raise_descriptor_limit();
     store.node = open_node(&config, &log);
     disk_open(&store.disk, config.data_dir);

@@ -123,6 +123,7 @@ with_cargo_replica() {
     local store=$PWD/target/debug/application
     [[ $(ldd "$store") != *libhenge* ]] || fail "libhenge is not linked statically"
     export HENGE_NAME=a HENGE_BIND=127.0.0.1:0 HENGE_INSECURE=yes HENGE_DATA_DIR=$PWD/data
+    expect 1 "set STORE_INSECURE_CLIENTS=yes" timeout 60 env HENGE_INSECURE=no "$store" 0.0.0.0:0
     # A build without etcd would reject the scheme before it looked at the port.
     expect 1 "each port in the store URL" timeout 60 env HENGE_TOPOLOGY_STORE=etcd://127.0.0.1:x "$store" 0
     expect 1 "henge-http was not found" timeout 60 env HENGE_TOPOLOGY_STORE="file://$PWD/topology" \

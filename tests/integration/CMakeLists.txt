@@ -239,8 +239,24 @@ if(TARGET example_quorum)
     endif()
     henge_integration_test(quorum_concurrency TIER ci SCRIPT quorum/concurrency.py
         ARGUMENTS $<TARGET_FILE:example_quorum> ${hangs})
+    henge_integration_test(quorum_front_end TIER ci SCRIPT quorum/front_end.py
+        ARGUMENTS $<TARGET_FILE:example_quorum>)
     henge_waits(40 quorum_example)
-    henge_waits(15 quorum_concurrency)
+    henge_waits(15 quorum_concurrency quorum_front_end)
+
+    # The download is a fixture, because integration tests have no network.
+    set(newest ${CMAKE_CURRENT_SOURCE_DIR}/quorum/newest-libmicrohttpd)
+    set(newest_prefix ${PROJECT_BINARY_DIR}/newest-libmicrohttpd)
+    add_test(NAME download_libmicrohttpd COMMAND ${newest} ${newest_prefix})
+    set_tests_properties(download_libmicrohttpd PROPERTIES FIXTURES_SETUP libmicrohttpd COST 1000)
+    foreach(script concurrency front_end)
+        henge_integration_test(quorum_${script}_newest TIER ci SANITIZED long SCRIPT ${newest}
+            ARGUMENTS ${newest_prefix} ${CMAKE_CURRENT_SOURCE_DIR}/quorum/${script}.py
+            $<TARGET_FILE:example_quorum>)
+        set_tests_properties(quorum_${script}_newest PROPERTIES FIXTURES_REQUIRED libmicrohttpd)
+        henge_waits(15 quorum_${script}_newest)
+    endforeach()
+
     henge_integration_test(bench_engine TIER ci SANITIZED long SCRIPT bench_engine.py
         ARGUMENTS $<TARGET_FILE:example_quorum>)
 endif()

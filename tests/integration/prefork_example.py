@@ -60,6 +60,13 @@ class Prefork(DaemonTest):
         owners = {key: [owner["name"] for owner in replies[key]["owners"]] for key in KEYS}
         return all(len(names) == 3 for names in owners.values()) and owners
 
+    def test_other_machines_are_refused(self):
+        for address in "0.0.0.0:6380", "[::]:6380":
+            done = subprocess.run([EXAMPLE, self.path("view"), address], capture_output=True,
+                                  text=True, timeout=DEADLINE_S)
+            self.assertEqual(done.returncode, 2)
+            self.assertIn("STORE_INSECURE_CLIENTS=yes", done.stderr)
+
     def test_a_hang_a_kill_and_a_reload(self):
         redis = {name: self.start_server(name) for name in "abc"}
         self.port = free_port()

@@ -1,7 +1,10 @@
-//! `store PORT` is a durable, replicated store that takes Redis commands, one per line.
+//! `store [IP:]PORT` is a durable, replicated store that takes Redis commands, one per line.
 //!
 //! It has three parts: a storage engine that knows nothing about the cluster, an update function,
 //! and a TCP front end. The cluster's settings come from the `HENGE_*` environment variables.
+//!
+//! The IP address defaults to that of `HENGE_BIND`. Clients are not authenticated, so one other
+//! than loopback needs `STORE_INSECURE_CLIENTS=yes`, which `HENGE_INSECURE=yes` implies.
 
 use henge::replica::{
     key_hash, Cause, Client, Completion, Failure, OperationError, Record, Server, Sink, State,
@@ -10,11 +13,11 @@ use henge::replica::{
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, Write};
-use std::net::{TcpListener, TcpStream};
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::ops::RangeInclusive;
 use std::path::Path;
-use std::thread;
+use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 /// Encodes an entry of the log. Its numbers are little-endian:
@@ -271,29 +274,72 @@ fn execute(client: &Client, line: &str) -> Result<String, OperationError> {
     Ok(reply)
 }
 
-fn serve_connection(client: &Client, mut stream: &TcpStream) -> io::Result<()> {
-    for line in BufReader::new(stream).lines() {
-        let reply = match execute(client, &line?) {
+// Together, these limit the unfinished commands to 64 MiB.
+const LINE_BYTES_MAX: usize = 64 * 1024;
+const CONNECTIONS_MAX: usize = 1024;
+
+/// Closes a connection that stalls, so that others can have its place.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+
+pub fn serve_connection(client: &Client, mut stream: &TcpStream) -> io::Result<()> {
+    stream.set_read_timeout(Some(IDLE_TIMEOUT))?;
+    stream.set_write_timeout(Some(IDLE_TIMEOUT))?;
+    let mut reader = BufReader::new(stream);
+    let mut line = String::with_capacity(LINE_BYTES_MAX);
+    loop {
+        line.clear();
+        let mut limited = reader.by_ref().take(LINE_BYTES_MAX as u64);
+        if limited.read_line(&mut line)? == 0 {
+            return Ok(());
+        }
+        if !line.ends_with('\n') {
+            return stream.write_all(b"-ERR a command must be a line of at most 64 KiB\r\n");
+        }
+        let reply = match execute(client, &line) {
             Ok(reply) => format!("{reply}\r\n"),
             Err(error) => format!("-ERR {error}\r\n"),
         };
         stream.write_all(reply.as_bytes())?;
     }
-    Ok(())
 }
 
 /// Gives each connection a thread, which may block while its operation is in flight.
 fn accept_connections(listener: &TcpListener, client: &Client) {
-    for stream in listener.incoming().flatten() {
+    let mut threads: Vec<JoinHandle<_>> = Vec::new();
+    for mut stream in listener.incoming().flatten() {
+        threads.retain(|thread| !thread.is_finished());
+        if threads.len() == CONNECTIONS_MAX {
+            let _ = stream.write_all(b"-ERR too many connections; try again\r\n");
+            continue;
+        }
         let client = client.clone();
-        thread::spawn(move || serve_connection(&client, &stream));
+        threads.push(thread::spawn(move || serve_connection(&client, &stream)));
     }
+}
+
+fn client_address(config: &henge::Config) -> Result<SocketAddr, Box<dyn Error>> {
+    let argument = std::env::args().nth(1).ok_or("usage: store [IP:]PORT")?;
+    let address = match argument.parse() {
+        Ok(port) => config.address(port)?,
+        Err(_) => argument.parse()?,
+    };
+    let is_insecure = ["STORE_INSECURE_CLIENTS", "HENGE_INSECURE"]
+        .iter()
+        .any(|name| std::env::var(name).as_deref() == Ok("yes"));
+    if !address.ip().is_loopback() && !is_insecure {
+        let problem = format!(
+            "other machines could read and delete all data through {address}, because clients \
+             are not authenticated. Listen on 127.0.0.1:PORT, or set STORE_INSECURE_CLIENTS=yes \
+             on a trusted network"
+        );
+        return Err(problem.into());
+    }
+    Ok(address)
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
     let config = henge::Config::from_env()?;
-    let port = std::env::args().nth(1).ok_or("usage: store PORT")?;
-    let listener = TcpListener::bind(config.address(port.parse()?)?)?;
+    let listener = TcpListener::bind(client_address(&config)?)?;
 
     let server = Server::builder(&config)
         .timeout(Duration::from_secs(1))

@@ -11,6 +11,8 @@ mod support;
 use henge::admin::AdminOptions;
 use henge::replica::{Cause::*, OperationError::*, *};
 use std::future::Future;
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Wake};
@@ -55,6 +57,21 @@ fn a_check_covers_the_optional_parts_and_reports_lost_writes() {
     assert!(found.0[0].contains("yielded nothing"), "{found}");
     let failing = |_: &_| Err::<Memory, _>("no disk");
     assert!(Check::new(failing).conformance().unwrap_err().0[0].contains("no disk"));
+}
+
+#[test]
+fn the_example_limits_a_command() -> Outcome {
+    let (_cluster, server) = alone(&Arc::default(), |all| all);
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    let mut stream = TcpStream::connect(listener.local_addr()?)?;
+    let (accepted, client) = (listener.accept()?.0, server.client());
+    let serving = std::thread::spawn(move || store::serve_connection(&client, &accepted));
+    stream.write_all(b"set k v\r\n")?;
+    stream.write_all(&[b'x'; 64 * 1024])?;
+    let mut replies = String::new();
+    stream.read_to_string(&mut replies)?;
+    assert_eq!(replies, "+OK\r\n-ERR a command must be a line of at most 64 KiB\r\n");
+    Ok(serving.join().unwrap()?)
 }
 
 #[test]

@@ -6,7 +6,7 @@ import threading
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.harness.waiting import until
+from tests.harness.waiting import PATIENCE_S, until
 
 PORT = 8000
 CLIENTS = 4
@@ -21,6 +21,36 @@ def request(host, method, key, body=None):
             return response.status, response.read()
     except (OSError, http.client.HTTPException):
         return None, None
+
+
+@contextlib.contextmanager
+def connections(members, count):
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(contextlib.closing(
+            http.client.HTTPConnection(members[i % len(members)].host, PORT, PATIENCE_S)))
+            for i in range(count)]
+
+
+def response_of(connection):
+    response = connection.getresponse()
+    assert not response.will_close
+    return response.status, response.read()
+
+
+def together(clients, method, key_of, value_of=lambda i: None):
+    """Has all requests in flight together, and repeats those that find no quorum."""
+    results = {}
+
+    def problem():
+        waiting = [i for i in range(len(clients)) if i not in results]
+        for i in waiting:
+            clients[i].request(method, "/" + key_of(i), value_of(i))
+        responses = {i: response_of(clients[i]) for i in waiting}
+        results.update({i: each for i, each in responses.items() if each[0] != 503})
+        return len(results) < len(clients) and f"{method} finds no quorum"
+
+    until(problem)
+    return [results[i] for i in range(len(clients))]
 
 
 class Client:

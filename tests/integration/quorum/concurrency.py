@@ -6,51 +6,18 @@ Usage: concurrency.py EXAMPLE [HANGS_LIBRARY]
 
 Without the library (tests/integration/hangs.c), no disk hangs."""
 import contextlib
-import http.client
 import os
 import signal
-import socket
 import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.harness.namespaces import enter_bridged_network  # noqa: E402
 from tests.harness.process import logs_on_failure  # noqa: E402
-from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
-from clients import PORT, request  # noqa: E402
+from clients import connections, request, response_of, together  # noqa: E402
 from members import Member, settle  # noqa: E402
 
 EXAMPLE, HANGS = os.path.abspath(sys.argv[1]), "".join(sys.argv[2:])
-
-
-@contextlib.contextmanager
-def connections(members, count):
-    with contextlib.ExitStack() as stack:
-        yield [stack.enter_context(contextlib.closing(
-            http.client.HTTPConnection(members[i % len(members)].host, PORT, PATIENCE_S)))
-            for i in range(count)]
-
-
-def response_of(connection):
-    response = connection.getresponse()
-    assert not response.will_close
-    return response.status, response.read()
-
-
-def together(clients, method, key_of, value_of=lambda i: None):
-    """Has all requests in flight together, and repeats those that find no quorum."""
-    results = {}
-
-    def problem():
-        waiting = [i for i in range(len(clients)) if i not in results]
-        for i in waiting:
-            clients[i].request(method, "/" + key_of(i), value_of(i))
-        responses = {i: response_of(clients[i]) for i in waiting}
-        results.update({i: each for i, each in responses.items() if each[0] != 503})
-        return len(results) < len(clients) and f"{method} finds no quorum"
-
-    until(problem)
-    return [results[i] for i in range(len(clients))]
 
 
 def check_many_connections(members):
@@ -66,69 +33,6 @@ def check_many_connections(members):
         assert set(together(clients, "PUT", lambda i: "shared", lambda i: str(i))) == {(200, b"")}
         (status, value), = set(together(clients, "GET", lambda i: "shared"))
         assert status == 200 and 0 <= int(value) < len(clients)
-
-
-def check_keys_are_not_decoded(members):
-    keys = ["a", "%61", "a?b=1", "a?b=2", "a+", "a%20", "a%00", "a/../a", "?" + "&" * 254]
-    with connections(members, len(keys)) as clients:
-        together(clients, "PUT", keys.__getitem__, keys.__getitem__)
-        assert together(clients, "GET", keys.__getitem__) == [(200, key.encode()) for key in keys]
-
-
-def status_of(member, text):
-    """Sends all of it in one write. Returns None if the server only closes the connection."""
-    with socket.create_connection((member.host, PORT), PATIENCE_S) as client:
-        with contextlib.suppress(ConnectionError):
-            client.sendall(text)
-            line = client.makefile("rb").readline()
-            return int(line.split()[1]) if line else None
-
-
-def check_query_leaves_space_for_the_body(member):
-    key, value = b"?" + b"&" * 254, bytes(range(256)) * 256
-    text = b"PUT /%b HTTP/1.1\r\nContent-Length: 65536\r\nX: %b\r\n\r\n" % (key, b"x" * 8000)
-
-    def problem():
-        status = status_of(member, text + value)
-        assert status in (200, 503), status
-        return status == 503 and "no quorum"
-
-    until(problem)
-    with connections([member], 1) as client:
-        assert together(client, "GET", lambda i: key.decode()) == [(200, value)]
-
-
-def check_nul_is_rejected(member):
-    """Each of these requests would reach the key `a` if the NUL ended a string."""
-    with connections([member], 1) as client:
-        together(client, "PUT", lambda i: "a", lambda i: "kept")
-        for start in (b"DELETE /a\0b", b"DELETE /a\0", b"DELETE /a\0?b", b"DELETE /a\0 b",
-                      b"DELETE\0b /a", b"GET /a\0b", b"PUT /a\0b"):
-            text = start + b" HTTP/1.1\r\nContent-Length: 0\r\n\r\n"
-            assert status_of(member, text) == 400, text
-        assert together(client, "GET", lambda i: "a") == [(200, b"kept")]
-
-
-def check_malformed_requests_are_freed(member):
-    """In a sanitized build, a leak changes the member's exit code."""
-    for text in (b"GET  HTTP/1.1", b"GET /?" + b"a=1&" * 2000 + b" HTTP/1.1",
-                 b"GET /a HTTP/1.1\r\nCookie: " + b"a=b; " * 400):
-        assert status_of(member, text + b"\r\n\r\n") in (400, 431, None), text
-
-
-def check_pipeline(member):
-    def problem():
-        with socket.create_connection((member.host, PORT), PATIENCE_S) as client:
-            client.sendall(b"PUT /piped HTTP/1.1\r\nContent-Length: 5\r\n\r\nfirst"
-                           b"GET /piped HTTP/1.1\r\n\r\nDELETE /piped HTTP/1.1\r\n\r\n"
-                           b"GET /piped HTTP/1.1\r\nConnection: close\r\n\r\n")
-            responses = client.makefile("rb").read().split(b"HTTP/1.1 ")[1:]
-        statuses = [int(response[:3]) for response in responses]
-        if 503 in statuses:
-            return "no quorum"
-        assert statuses == [200, 200, 200, 404] and responses[1].endswith(b"first"), responses
-
-    until(problem)
 
 
 def check_hung_disks(members):
@@ -179,11 +83,6 @@ def main():
         member.start()
     settle(members)
     check_many_connections(members)
-    check_keys_are_not_decoded(members)
-    check_query_leaves_space_for_the_body(members[0])
-    check_nul_is_rejected(members[0])
-    check_malformed_requests_are_freed(members[0])
-    check_pipeline(members[0])
     if HANGS:
         check_hung_disks(members)
     check_stop_with_requests_in_flight(members)

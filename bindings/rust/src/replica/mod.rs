@@ -30,7 +30,8 @@
 //!
 //! [`Builder`] has all options. To try a cluster on one machine, start three members, each with its
 //! own name, ports and directory. In production, use `etcd://HOST:PORT/KEY` as the topology
-//! store, and `HENGE_KEY_FILE` instead of `HENGE_INSECURE`.
+//! store, and `HENGE_KEY_FILE` instead of `HENGE_INSECURE`. The example does not authenticate its
+//! clients, so it then serves only loopback, unless you set `STORE_INSECURE_CLIENTS=yes`.
 //!
 //! ```sh
 //! export HENGE_INSECURE=yes HENGE_JOIN=127.0.0.1:7001 HENGE_TOPOLOGY_STORE=file:///tmp/topology \
