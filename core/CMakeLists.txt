@@ -19,14 +19,14 @@ henge_room(runtime
         health/condition_inputs.c health/condition_network.c health/condition_rules.c
         health/conditions.c health/down_members.c health/health_report.c
         health/condition_releases.c health/condition_stops.c health/stop_facts.c
-        health/condition_keys.c health/zone_balance.c
+        health/condition_keys.c health/condition_secrets.c health/zone_balance.c
         managed/api/primary.c managed/health/condition_epochs.c managed/health/condition_faults.c
         managed/faults/fault_detector.c managed/faults/link_report.c managed/faults/link_tally.c
         managed/faults/probe_evidence.c managed/faults/stalls.c managed/faults/suppression.c
         managed/faults/zones.c
         service/node_census.c service/node_hints.c service/node_topology.c service/service.c
         events/broadcasts.c events/node_event.c events/subscriptions.c
-        background/kept_placement.c
+        background/kept_placement.c background/secret_watch.c
         background/maintenance.c background/offload.c background/seed_names.c background/view_publisher.c
         runtime/node_random.c runtime/registry.c runtime/versions.c runtime/view_holders.c
         view_file/disk.c view_file/extension.c view_file/follower.c view_file/format.c view_file/image.c

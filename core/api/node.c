@@ -56,6 +56,7 @@ void node_free(struct henge_node *node) {
     application_conditions_free(node);
     evidence_deinit(&node->env.evidence, memory);
     node_files_close(&node->files);
+    secret_watch_free(node);
     seed_names_destroy(node->seeds, memory);
     inboxes_destroy(inboxes, node->runtime->transport, memory);
     memory_release(memory, node->subscriptions, sizeof(*node->subscriptions), HENGE_MEMORY_EVENT);

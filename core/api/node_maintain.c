@@ -17,6 +17,7 @@ static enum henge_status maintain(struct henge_node *node) {
     app_loop_lock(&node->maintenance_lock);
     node_join_retry(node);
     const enum henge_status status = maintenance_run(node);
+    secret_watch_run(node);
     pthread_mutex_unlock(&node->maintenance_lock);
     return status;
 }

@@ -45,9 +45,6 @@ enum henge_status henge_runtime_create(const struct henge_config *config,
     if (status != HENGE_OK) {
         return status;
     }
-    if (!config_check_key_file(config, reason, capacity)) {
-        return HENGE_INVALID;
-    }
     struct runtime_hooks hooks;
     const char *problem = runtime_hooks_read(options, &hooks);
     if (problem != nullptr) {

@@ -30,8 +30,15 @@ void config_seed_canonical(const char *seed, char text_out[HENGE_ENDPOINT_BYTES]
 
 /* Returns the key of a setting that is not valid UTF-8, or NULL. That only causes a warning. */
 const char *config_find_not_utf8(const struct henge_config *config);
-/* Returns false, with the reason, if all users can read or write the key file. */
-bool config_check_key_file(const struct henge_config *config, char *reason_out,
-                           size_t reason_bytes);
+
+enum { KEY_PATH_BYTES = 2 * HENGE_PATH_BYTES };
+
+struct config_secrets {
+    bool has_inline;               /* it sets key or ring_salt */
+    char key_file[KEY_PATH_BYTES]; /* as henge_config_load would find it; empty if it names none */
+};
+
+/* Reads a config file, so it may block. One that cannot be read has no secrets. */
+struct config_secrets config_file_secrets(const char *path);
 
 #endif

@@ -3,13 +3,12 @@
 #include "base/plain_text.h"
 #include "core/config/setting.h"
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
 static enum henge_status read_bytes(const char *path, struct config_file *file,
                                     struct report *report) {
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const int fd = secret_file_open(path, 0, &file->exposure);
     if (fd < 0) {
         report_add(report, "cannot open \"%s\": %s", quote(path).text, strerror(errno));
         return HENGE_NOT_FOUND;
@@ -142,4 +141,13 @@ enum henge_status config_file_read(const char *path, struct config_file *file,
         return HENGE_INVALID;
     }
     return split_lines(file, report) ? HENGE_OK : HENGE_INVALID;
+}
+
+bool config_file_is_private(const struct config_file *file, const char *setting, const char *path,
+                            struct report *report) {
+    if (file->exposure.remedy != nullptr) {
+        report_add(report, "%s; %s", exposure_cause(file->exposure, setting, path).text,
+                   file->exposure.remedy);
+    }
+    return file->exposure.remedy == nullptr;
 }

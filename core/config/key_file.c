@@ -2,10 +2,8 @@
  *
  * A key file contains the cluster key and the ring salt, each once, and nothing else. Error
  * messages never show what may be a secret. */
-#include "core/config/config.h"
 #include "core/config/setting.h"
 #include <string.h>
-#include <sys/stat.h>
 
 struct key_file {
     struct quoted path; /* for error messages */
@@ -63,29 +61,12 @@ bool key_file_load(struct henge_config *config, struct report *report) {
     report_init(&detail, reason, sizeof(reason));
     bool is_good = config_file_read(path, &file, &detail) == HENGE_OK;
     if (is_good) {
-        is_good = apply_file(config, path, &file, report);
+        is_good = apply_file(config, path, &file, report) &&
+                  config_file_is_private(&file, "key_file", path, report);
     } else {
         report_add(report, "key_file: %s", reason);
     }
     memcpy(config->key_file, path, sizeof(path)); /* setting the key has cleared it */
     explicit_bzero(file.bytes, sizeof(file.bytes));
     return is_good;
-}
-
-bool config_check_key_file(const struct henge_config *config, char *reason_out,
-                           size_t reason_bytes) {
-    struct stat file;
-    /* The mode of a file without a name, such as a memfd, grants nothing. */
-    if (config->key_file[0] == '\0' || stat(config->key_file, &file) != 0 || file.st_nlink == 0 ||
-        (file.st_mode & (S_IROTH | S_IWOTH)) == 0) {
-        return true;
-    }
-    struct report report;
-    report_init(&report, reason_out, reason_bytes);
-    report_add(&report,
-               "key_file: \"%s\" is accessible to every user on this host (mode %o), and the key "
-               "gives full access to the cluster; run chmod o-rw on it. For a Kubernetes Secret, "
-               "set defaultMode: 0440 and the pod's fsGroup",
-               quote(config->key_file).text, file.st_mode & 0777);
-    return false;
 }

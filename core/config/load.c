@@ -2,6 +2,7 @@
  *
  * A file is read into a fixed-size buffer, split into lines, and applied. `preset` is applied
  * first, wherever it appears, because it sets the defaults that other lines override. */
+#include "core/config/config.h"
 #include "core/config/setting.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +16,7 @@ enum { VARIABLE_BYTES = 64 };
 /* The file being loaded, and the application's callback for any settings that it keeps there. */
 struct source {
     const char *path;
+    const struct config_file *file;
     henge_config_take take; /* NULL: it has none */
     void *context;
 };
@@ -23,27 +25,39 @@ static bool file_exists(const char *path) {
     return access(path, F_OK) == 0;
 }
 
-/* Applies `key_file = value` from the file config_path. The path is relative to the working
- * directory if such a file exists, and otherwise to the directory of config_path. */
-static bool key_file_set_from(struct henge_config *config, const char *config_path,
-                              const char *value, struct report *report) {
+/* Finds the file that `key_file = value` names in the file config_path: relative to the working
+ * directory if such a file exists, and otherwise to the directory of config_path. Returns whether
+ * it is the latter. A malformed value gives an empty path. */
+static bool key_file_find(const char *config_path, const char *value,
+                          char path_out[KEY_PATH_BYTES]) {
     char typed[HENGE_PATH_BYTES];
-    char sibling[2 * HENGE_PATH_BYTES];
     const char *slash = strrchr(config_path, '/');
     const int length = snprintf(typed, sizeof(typed), "%s", value);
     const char *path = typed_unquote(typed_trim(typed));
-    if (path == NULL || length >= (int)sizeof(typed) || slash == NULL || path[0] == '/' ||
-        path[0] == '\0' || file_exists(path)) {
+    if (path == nullptr || length >= (int)sizeof(typed)) {
+        path = "";
+    }
+    const bool is_sibling =
+        slash != nullptr && path[0] != '/' && path[0] != '\0' && !file_exists(path);
+    snprintf(path_out, KEY_PATH_BYTES, "%.*s%s", is_sibling ? (int)(slash + 1 - config_path) : 0,
+             config_path, path);
+    return is_sibling;
+}
+
+static bool key_file_set_from(struct henge_config *config, const char *config_path,
+                              const char *value, struct report *report) {
+    char path[KEY_PATH_BYTES];
+    if (!key_file_find(config_path, value, path)) {
         return config_set(config, "key_file", value, report);
     }
-    const int directory_bytes = (int)(slash - config_path);
-    snprintf(sibling, sizeof(sibling), "%.*s/%s", directory_bytes, config_path, path);
-    if (!file_exists(sibling)) {
+    if (!file_exists(path)) {
+        const size_t directory_bytes = (size_t)(strrchr(config_path, '/') - config_path);
+        const char *name = directory_bytes < strlen(path) ? path + directory_bytes + 1 : value;
         report_add(report, "key_file: \"%s\" was not found in the working directory or in \"%.*s\"",
-                   quote(path).text, directory_bytes, config_path);
+                   quote(name).text, (int)directory_bytes, config_path);
         return false;
     }
-    return config_set(config, "key_file", sibling, report);
+    return config_set(config, "key_file", path, report);
 }
 
 /* Returns whether the application claims the setting, even if its value is invalid. */
@@ -68,6 +82,10 @@ static bool is_taken(const struct source *source, const struct config_line *line
     return status != HENGE_NOT_FOUND;
 }
 
+static bool is_secret(const struct setting *setting) {
+    return setting != nullptr && setting->type == &type_secret;
+}
+
 static void apply_line(struct henge_config *config, const struct source *source,
                        const struct config_line *line, const struct setting *setting,
                        struct report *report) {
@@ -77,15 +95,16 @@ static void apply_line(struct henge_config *config, const struct source *source,
         return;
     } else if (setting != NULL && setting->type == &type_key_file) {
         key_file_set_from(config, source->path, line->value, report);
-    } else {
+    } else if (!is_secret(setting) ||
+               config_file_is_private(source->file, setting->shown.key, source->path, report)) {
         config_set(config, line->key, line->value, report);
     }
 }
 
-static void apply_lines(struct henge_config *config, const struct source *source,
-                        const struct config_file *file, bool presets_only, struct report *report) {
-    for (size_t i = 0; i < file->count; i++) {
-        const struct config_line *line = &file->lines[i];
+static void apply_lines(struct henge_config *config, const struct source *source, bool presets_only,
+                        struct report *report) {
+    for (size_t i = 0; i < source->file->count; i++) {
+        const struct config_line *line = &source->file->lines[i];
         const struct setting *setting = line->key != NULL ? setting_find(line->key) : NULL;
         const bool is_preset = setting != NULL && setting->type == &type_preset;
         if (is_preset == presets_only) {
@@ -115,11 +134,11 @@ enum henge_status henge_config_load_with(struct henge_config *config, const char
     if (!config_read(&own, config, &report)) {
         return HENGE_INVALID;
     }
-    const struct source source = {.path = path, .take = take, .context = context};
+    const struct source source = {.path = path, .file = &file, .take = take, .context = context};
     const enum henge_status status = config_file_read(path, &file, &report);
     if (status == HENGE_OK) {
-        apply_lines(&own, &source, &file, true, &report);
-        apply_lines(&own, &source, &file, false, &report);
+        apply_lines(&own, &source, true, &report);
+        apply_lines(&own, &source, false, &report);
         config_write(config, &own);
     }
     explicit_bzero(file.bytes, sizeof(file.bytes)); /* both may hold a key */
@@ -141,6 +160,23 @@ unsigned henge_config_find_line(const char *path, const char *key) {
     }
     explicit_bzero(file.bytes, sizeof(file.bytes)); /* it may hold a key */
     return number;
+}
+
+struct config_secrets config_file_secrets(const char *path) {
+    struct config_secrets secrets = {};
+    struct report unused = {};
+    struct config_file file;
+    const bool is_read = config_file_read(path, &file, &unused) == HENGE_OK;
+    for (size_t i = 0; is_read && i < file.count; i++) {
+        const struct config_line *line = &file.lines[i];
+        const struct setting *setting = line->key != nullptr ? setting_find(line->key) : nullptr;
+        secrets.has_inline |= is_secret(setting);
+        if (setting != nullptr && setting->type == &type_key_file) {
+            (void)key_file_find(path, line->value, secrets.key_file);
+        }
+    }
+    explicit_bzero(file.bytes, sizeof(file.bytes));
+    return secrets;
 }
 
 /* ---- the environment ---- */

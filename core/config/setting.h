@@ -32,6 +32,7 @@
 #ifndef CORE_CONFIG_SETTING_H
 #define CORE_CONFIG_SETTING_H
 
+#include "core/config/secret_file.h"
 #include "henge/address.h"
 #include "henge/config.h"
 
@@ -200,12 +201,16 @@ struct config_file {
     size_t count;
     char bytes[CONFIG_FILE_BYTES + 1];
     size_t size;
+    struct exposure exposure; /* matters only if it has a secret */
 };
 
 /* Returns HENGE_NOT_FOUND, HENGE_SYSTEM or HENGE_INVALID on failure, and reports the reason. The
  * caller must wipe file->bytes, which may hold a key. */
 enum henge_status config_file_read(const char *path, struct config_file *file,
                                    struct report *report);
+/* Returns false, and reports why, if other users can reach the file that was read from `path`. */
+bool config_file_is_private(const struct config_file *file, const char *setting, const char *path,
+                            struct report *report);
 
 /* Sets the key and the ring salt from the file that config->key_file names. On failure `config` may
  * be partly changed. */

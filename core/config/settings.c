@@ -93,10 +93,11 @@ static const struct setting settings[] = {
             "authenticated twice, and the cluster key cannot be rotated."),
     SETTING("key_file", key_file, key_file, "path", UNSET,
             "File with the cluster key and ring salt, created by `henge keygen`. It is read "
-            "as soon as it is set."),
+            "as soon as it is set, and must not be accessible to other users."),
     SETTING("key", key, secret, "64 hexadecimal digits", UNSET,
             "The cluster key itself. Prefer key_file, because other users may be able to see "
-            "a process's arguments and environment."),
+            "a process's arguments and environment. A config file that sets it must not be "
+            "accessible to them."),
     SETTING("ring_salt", ring_salt, secret, "32 hexadecimal digits", UNSET,
             "Secret mixed into every ring token, so that outsiders cannot target one member "
             "with load. Use it together with key; it must be the same on all nodes."),
@@ -338,9 +339,10 @@ static const struct setting settings[] = {
     SETTING("topology.cert_file", topology_cert_file, path, "path, or empty", UNSET,
             "Client certificate for the store, in PEM format."),
     SETTING("topology.key_file", topology_key_file, path, "path, or empty", UNSET,
-            "Private key of topology.cert_file."),
+            "Private key of topology.cert_file. It must not be accessible to other users."),
     SETTING("topology.password_file", topology_password_file, path, "path, or empty", UNSET,
-            "File with USER:PASSWORD for etcd, or with a bearer token for Kubernetes."),
+            "File with USER:PASSWORD for etcd, or with a bearer token for Kubernetes. It must "
+            "not be accessible to other users."),
     TIME("topology.out_after_s", topology_out_after_s, SECOND, 0, 2592000, ALWAYS(600),
          "How long a member may be down before its ranges are re-replicated. Keep it above the "
          "duration of a reboot; its ranges have one fewer live replica meanwhile. 0 waits for "

@@ -110,6 +110,12 @@ struct application_conditions {
     bool has_changed; /* one was raised or cleared, and the event is yet to be emitted */
 };
 
+/* The last report of core/background/secret_watch.h. */
+struct exposed_secret {
+    const char *remedy; /* static; nullptr if no file is exposed */
+    char cause[HENGE_CONDITION_TEXT_BYTES];
+};
+
 struct conditions {
     struct condition_status each[CONDITION_COUNT];
     uint32_t present_count, active_count;
@@ -119,6 +125,7 @@ struct conditions {
     _Atomic bool has_posts; /* some mailbox has a post that is not taken yet */
     struct application_conditions application;
     struct health_report report;
+    struct exposed_secret exposed_secret;
 };
 
 struct down_members {

@@ -10,6 +10,7 @@
 #include "core/managed/health/condition_epochs.h"
 #include "core/health/condition_readers.h"
 #include "core/health/condition_releases.h"
+#include "core/health/condition_secrets.h"
 #include "core/health/condition_stops.h"
 #include "core/health/condition_transfers.h"
 #include "core/health/condition_view_file.h"

@@ -222,6 +222,11 @@ enum henge_status conditions_serve(struct henge_node *node, const struct conditi
     if (call->application != NULL) {
         return serve_application(node, call->application, now_ns);
     }
+    if (call->exposed_secret != nullptr) {
+        node->conditions.exposed_secret = *call->exposed_secret;
+        conditions_refresh(node, now_ns);
+        return HENGE_OK;
+    }
     struct health_report *report = &node->conditions.report;
     enum henge_status status = HENGE_OK;
     for (size_t i = 0; i < call->count && status == HENGE_OK; i++) {

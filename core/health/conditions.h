@@ -20,11 +20,13 @@ uint64_t conditions_deadline(const struct henge_node *node);
 /* Returns the static name of the first condition that affects routes, or NULL. */
 const char *conditions_routing_fault(const struct henge_node *node);
 
-/* Changes a condition of the application, or gathers the facts for a stop check. Without either,
- * restores `count` down members, and starts the health report. */
+/* Changes a condition of the application, reports on the files with secrets, or gathers the facts
+ * for a stop check. Without any of those, restores `count` down members, and starts the health
+ * report. */
 struct conditions_call {
     struct stop_facts_call *stop_facts;
     const struct application_call *application;
+    const struct exposed_secret *exposed_secret;
     const struct henge_down_member *saved;
     size_t count;
 };

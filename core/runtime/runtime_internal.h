@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/epoch.h"
 #include "base/networks.h"
+#include "core/background/secret_watch.h"
 #include "core/node/detector_node.h"
 #include "core/node/gossip_node.h"
 #include "core/diagnostics/address_watch.h"
@@ -227,6 +228,7 @@ struct henge_node {
 
     /* Application threads. */
     struct seed_names *seeds;
+    struct secret_watch secrets;
     struct node_files files;          /* under its lock; unused without a data_dir */
     _Atomic bool has_topology;        /* a struct henge_topology exists */
     uint32_t topologies_created;      /* owned by the thread that set has_topology */

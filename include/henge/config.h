@@ -380,7 +380,7 @@ HENGE_PUBLIC void henge_config_init_sized(struct henge_config *config, size_t si
  *   meta      Adds pairs or replaces those with the same key. Separate pairs with newlines or
  *             commas, as in `rack=r1, disk=ssd`. A comma that is not followed by a pair belongs to
  *             the value. Quote ambiguous values: note="a, b=c".
- *   key_file  Reads the file immediately.
+ *   key_file  Reads the file immediately. It must be private: see henge/secrets.h.
  *
  * Any thread. [non-blocking, except for key_file] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_config_set(struct henge_config *config,
@@ -396,7 +396,7 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_config_set(struct henge_co
  *
  * A '#' starts a comment at the beginning of a line or after whitespace, unless it is quoted.
  * `preset` is applied first, wherever it appears. A relative key_file is looked up in the
- * working directory and then next to the config file.
+ * working directory and then next to the config file. A file that sets a secret must be private.
  *
  * Returns HENGE_INVALID if some lines are invalid; reason_out lists them by number, and the
  * valid lines are still applied. Returns HENGE_NOT_FOUND if the file cannot be opened and
@@ -416,7 +416,7 @@ typedef enum henge_status (*henge_config_take)(void *context, const char *key, c
                                                char *reason_out, size_t reason_bytes);
 
 /* Like henge_config_load, for an application that keeps its own settings in the same file. Calls
- * `take` with `context` for each setting. */
+ * `take` with `context` for each setting. One that it consumes never counts as a secret. */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_config_load_with(struct henge_config *config, const char *path, henge_config_take take,
                        void *context, char *reason_out, size_t reason_bytes);

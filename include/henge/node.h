@@ -240,7 +240,7 @@ HENGE_PUBLIC void henge_node_hint_failure(struct henge_node *node, const char *n
 
 /* Performs the work that blocks on DNS or the disk. With `threads = 0`, call it every few seconds
  * from any application thread. Otherwise a maintenance thread does this automatically, and a call
- * only makes it happen sooner. It has two tasks:
+ * only makes it happen sooner. Besides watching secrets (henge/secrets.h), it has two tasks:
  *
  * - Resolving seeds. Configured host names are refreshed every few seconds until the node has
  *   joined and after a seed has left or moved, and otherwise once a minute. The seeds of a join

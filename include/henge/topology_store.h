@@ -100,9 +100,9 @@ struct henge_store_credentials {
  * pod's CA verifies it. etcd:// sends a password only over loopback. If a proxy encrypts the
  * connection, write http:// instead.
  *
- * HENGE_INVALID: the URL is malformed or contains credentials, or a file cannot be read.
- * HENGE_UNSUPPORTED: libcurl is not available. HENGE_SYSTEM, HENGE_NO_MEMORY.
- * Any thread. [may block] */
+ * HENGE_INVALID: the URL is malformed or contains credentials, a file cannot be read, or a secret
+ * is exposed (henge/secrets.h). HENGE_UNSUPPORTED: libcurl is not available. HENGE_SYSTEM,
+ * HENGE_NO_MEMORY. Any thread. [may block] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_store_open(const char *url, const struct henge_store_credentials *credentials,
                  struct henge_topology_store *store_out, char *reason_out, size_t reason_bytes);

@@ -180,6 +180,7 @@ henge_integration_test(flood TIER ci SCRIPT flood.sh)
 add_dependencies(integration_tests bench_flood)
 henge_integration_test(link_local TIER ci SANITIZED long SCRIPT link_local.sh)
 henge_integration_test(configuration TIER ci SANITIZED long SCRIPT configuration.py)
+henge_integration_test(secret_files TIER ci SANITIZED long SCRIPT secret_files.py)
 henge_integration_test(demo TIER ci SANITIZED long SCRIPT demo.sh TIMEOUT 300)
 add_dependencies(integration_tests example_cluster example_workers)
 set_property(TEST demo APPEND PROPERTY ENVIRONMENT "HENGE_DEMO_BIN=${PROJECT_BINARY_DIR}/tools"

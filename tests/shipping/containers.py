@@ -6,6 +6,7 @@
 import json
 import os
 import re
+import shutil
 import sys
 from contextlib import closing
 from http.client import HTTPConnection
@@ -49,11 +50,19 @@ def exposed_ports(container):
     return {line.split()[4] for line in lines if not line.split()[4].startswith("127.0.0.1:")}
 
 
+def create_password(project, volume):
+    """It belongs to the containers' user, like the key next to it."""
+    path = project.directory / volume / "password"
+    path.write_text("secret\n")
+    path.chmod(0o600)
+    shutil.chown(path, path.with_name("cluster.key").stat().st_uid)
+
+
 def create_key(project, volume):
     Container(project, "henge", "keygen", volumes={"/etc/henge": volume},
               entrypoint=["henge", "keygen", "/etc/henge/cluster.key"]).start().await_exit()
     if volume == "kv":  # its Secret also has the clients' password
-        (project.directory / "kv/password").write_text("secret\n")
+        create_password(project, volume)
 
 
 def daemon(project):
@@ -111,7 +120,7 @@ def cluster_member(project, image):
     fails(member(settings | password), 2, "cannot be combined")
     fails(member({"HENGE_DATA_DIR": "/var/lib/kv"} | password), 1, "cannot start")
     fails(member(settings), 1, "requires no credentials")
-    (project.directory / "key/password").write_text("secret\n")
+    create_password(project, "key")
     server = member(settings | {"KV_PASSWORD_FILE": "/etc/kv/password"}).start()
     check_store([server])
     server.terminate()

@@ -4,6 +4,8 @@
 #include "tools/daemon/hooks.h"
 #include "tools/daemon/startup.h"
 
+#include <henge/secrets.h>
+
 #ifdef __GLIBC__
 #include <malloc.h>
 #endif
@@ -39,6 +41,11 @@ int own_node_open(struct own_node *own) {
         &own->admin.events, reason, sizeof(reason));
     if (status != HENGE_OK) {
         return startup_failed("cannot create the node", status, reason);
+    }
+    const char *file = own->admin.options->file;
+    status = file != nullptr ? henge_secret_watch_config(own->node, file) : HENGE_OK;
+    if (status != HENGE_OK) {
+        return startup_failed("cannot watch the config file", status, "");
     }
     struct henge_topology *topology = NULL;
     if (daemon_hooks.open_topology != NULL) {

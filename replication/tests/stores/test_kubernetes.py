@@ -127,7 +127,9 @@ def in_a_pod(api, directory, url, token):
     write_file(f"{account}/namespace", "default")
     write_file(f"{account}/token", token)
     wrapper = ["unshare", "--map-root-user", "--mount", "sh", "-c",
-               'mount --bind "$0" /var/run && exec "$1"', f"{directory}/run"]
+               'mount --bind "$0" /var/run && cd /var/run/secrets/kubernetes.io && '
+               'mount --bind -o ro serviceaccount serviceaccount && cd "$OLDPWD" && exec "$1"',
+               f"{directory}/run"]
     if subprocess.run([*wrapper, "true"]).returncode != 0:
         print("skipped the pod defaults: needs user namespaces", file=sys.stderr)
         return

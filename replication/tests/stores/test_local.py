@@ -83,6 +83,20 @@ def invalid_settings(driver, directory):
     assert driver.open(f"http://{host},http://{host}/a/b").name == f"http://{host},{host}/a/b"
 
 
+def exposed_credentials(driver, directory):
+    url, public, private = "etcds://127.0.0.1:2379", directory / "public", directory / "private"
+    for path, mode in (public, 0o644), (private, 0o640):
+        path.write_text(f"user:{SECRET}")
+        path.chmod(mode)
+    directory.chmod(0o755)
+    for credentials, setting in (({"password": public}, "password_file"),
+                                 ({"cert": private, "key": public}, "key_file"),
+                                 ({"cert": public}, "cert_file")):  # which then has the key
+        expect(driver.try_open(url, **credentials), "INVALID", f'{setting}: "{public}" holds')
+    driver.open(url, ca=public, cert=public, key=private, password=private)
+    directory.chmod(0o700)
+
+
 def main(directory):
     path = directory / "record"
     with Driver() as driver:
@@ -97,6 +111,7 @@ def main(directory):
         assert "libcurl" not in pathlib.Path(f"/proc/{driver.process.pid}/maps").read_text()
         if sys.argv[1] != sys.argv[2]:
             invalid_settings(driver, directory)
+            exposed_credentials(driver, directory)
     with Driver(sys.argv[2]) as driver:
         expect(driver.open(f"file://{path}").read(), "OK")
         expect(driver.try_open("etcd://127.0.0.1:2379"), "UNSUPPORTED", "libcurl")

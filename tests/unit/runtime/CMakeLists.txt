@@ -19,6 +19,7 @@ henge_unit_test(test_runtime TIER quick
         test_installed_ring.c
         test_interruptions.c
         test_key_file.c
+        test_secrets.c
         test_reconfigure.c
         test_role_queues.c
         test_metrics.c

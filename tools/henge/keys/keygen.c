@@ -99,6 +99,45 @@ bool keygen_read(const char *path, struct henge_config *config_out) {
     return true;
 }
 
+struct old_key {
+    struct henge_config *config;
+    unsigned keys, salts;
+};
+
+/* henge_config_take. The library does not check a file's mode for lines that its caller takes. */
+static enum henge_status old_key_take(void *context, const char *key, const char *value,
+                                      char *reason_out, size_t reason_bytes) {
+    struct old_key *old = context;
+    const char *known = henge_config_suggest(key, nullptr);
+    const bool is_key = known != nullptr && strcmp(known, "key") == 0;
+    const bool is_salt = known != nullptr && strcmp(known, "ring_salt") == 0;
+    if (!is_key && !is_salt) {
+        snprintf(reason_out, reason_bytes, "expected key or ring_salt; see 'henge keygen'");
+        return HENGE_INVALID;
+    }
+    old->keys += is_key;
+    old->salts += is_salt;
+    return henge_config_set(old->config, key, value, reason_out, reason_bytes);
+}
+
+bool keygen_read_old(const char *path, struct henge_config *config_out) {
+    char reason[HENGE_REASON_BYTES];
+    struct henge_config unused;
+    struct old_key old = {.config = config_out};
+    henge_config_init(config_out, HENGE_PRESET_LAN);
+    henge_config_init(&unused, HENGE_PRESET_LAN);
+    if (henge_config_load_with(&unused, path, old_key_take, &old, reason, sizeof(reason)) !=
+        HENGE_OK) {
+        (void)command_fail("key file %s: %s", path, reason);
+        return false;
+    }
+    if (old.keys != 1 || old.salts != 1) {
+        (void)command_fail("key file %s: it must set key and ring_salt, once each", path);
+        return false;
+    }
+    return true;
+}
+
 struct keygen_input {
     const char *path, *like;
 };
@@ -141,7 +180,7 @@ int verb_keygen(int argc, char **argv) {
     struct keygen_input input = {0};
     struct henge_config old;
     command_parse(&argp, argc, argv, &input);
-    if (input.like != NULL && !keygen_read(input.like, &old)) {
+    if (input.like != NULL && !keygen_read_old(input.like, &old)) {
         return COMMAND_FAILURE;
     }
     const struct henge_config *like = input.like != NULL ? &old : NULL;

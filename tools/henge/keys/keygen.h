@@ -23,7 +23,10 @@ bool keygen_write_bytes(FILE *out, const uint8_t key[KEYGEN_KEY_BYTES],
  * a cluster needs its key. False with errno; no file is left then. */
 bool keygen_write_file(const char *path, const struct henge_config *old);
 
-/* Reads key and ring_salt. False after an error message. */
+/* Reads key and ring_salt, and refuses the file if a node would. False after an error message. */
 bool keygen_read(const char *path, struct henge_config *config_out);
+/* The same for a key that is being replaced. It accepts a file that other users can read, which is
+ * a reason to replace it. */
+bool keygen_read_old(const char *path, struct henge_config *config_out);
 
 #endif

@@ -54,13 +54,15 @@ static error_t step_parse(int key, char *argument, struct argp_state *state) {
 /* Only a key that is to be installed is sent. False after an error message. */
 static bool key_put(json_t *request, const char *file) {
     struct henge_config config;
-    const bool is_install = strcmp(json_text(request, "verb", ""), "keys install") == 0;
+    const char *verb = json_text(request, "verb", "");
+    const bool is_install = strcmp(verb, "keys install") == 0;
+    const bool is_remove = strcmp(verb, "keys remove") == 0;
     if (!is_install && strlen(file) == FINGERPRINT_DIGITS &&
         strspn(file, "0123456789abcdef") == FINGERPRINT_DIGITS) {
         json_put_text(request, "fingerprint", file);
         return true;
     }
-    if (!keygen_read(file, &config)) {
+    if (!(is_remove ? keygen_read_old(file, &config) : keygen_read(file, &config))) {
         return false;
     }
     json_put_hex(request, "fingerprint", henge_key_fingerprint(config.key));

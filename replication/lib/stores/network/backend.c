@@ -170,10 +170,11 @@ static enum henge_status check_files(const struct network_store *store, char *re
     char reason[HENGE_REASON_BYTES];
     const bool is_read =
         store->password_file[0] == '\0' ||
-        store->url.scheme->protocol->read_secret(store->password_file, secret, reason);
+        store->url.scheme->protocol->read_secret(store->password_file, true, secret, reason);
     explicit_bzero(secret, sizeof(secret));
-    return is_read ? HENGE_OK
-                   : store_explain(HENGE_INVALID, reason_out, reason_bytes, "%s", reason);
+    return is_read && tls_key_is_private(&store->tls, reason)
+               ? HENGE_OK
+               : store_explain(HENGE_INVALID, reason_out, reason_bytes, "%s", reason);
 }
 
 enum henge_status network_store_open(const struct store_scheme *scheme, const char *url,

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <henge/secrets.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,6 +21,13 @@ struct content {
 
 static bool explain(char reason_out[HENGE_REASON_BYTES], const char *setting, const char *problem) {
     (void)snprintf(reason_out, HENGE_REASON_BYTES, "the store's %s %s", setting, problem);
+    return false;
+}
+
+static bool explain_unreadable(char reason_out[HENGE_REASON_BYTES], const char *setting,
+                               int error) {
+    (void)snprintf(reason_out, HENGE_REASON_BYTES, "cannot read the store's %s: %s", setting,
+                   strerror(error));
     return false;
 }
 
@@ -54,16 +62,37 @@ static int read_all(int fd, struct content *content) {
     return 0;
 }
 
-static bool load(const char *setting, const char *path, struct content *content_out,
-                 char reason_out[HENGE_REASON_BYTES]) {
-    const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+/* Like henge_secret_open. */
+static int open_file(const char *setting, const char *path, int flags,
+                     char refusal_out[HENGE_REASON_BYTES]) {
+    char name[64];
+    (void)snprintf(name, sizeof(name), "the store's %s", setting);
+    return henge_secret_open(name, path, flags, refusal_out, HENGE_REASON_BYTES);
+}
+
+bool credential_is_private(const char *setting, const char *path,
+                           char reason_out[HENGE_REASON_BYTES]) {
+    const int fd = open_file(setting, path, O_PATH, reason_out);
+    if (fd < 0) {
+        return explain_unreadable(reason_out, setting, errno);
+    }
+    (void)close(fd);
+    return reason_out[0] == '\0';
+}
+
+static bool load(const char *setting, const char *path, bool must_be_private,
+                 struct content *content_out, char reason_out[HENGE_REASON_BYTES]) {
+    char refusal[HENGE_REASON_BYTES];
+    const int fd = open_file(setting, path, O_NONBLOCK, refusal);
     const int error = fd < 0 ? errno : read_all(fd, content_out);
     if (fd >= 0) {
         (void)close(fd);
     }
     if (error != 0 || content_out->bytes == NULL) {
-        (void)snprintf(reason_out, HENGE_REASON_BYTES, "cannot read the store's %s: %s", setting,
-                       strerror(error));
+        return explain_unreadable(reason_out, setting, error);
+    }
+    if (must_be_private && refusal[0] != '\0') {
+        memcpy(reason_out, refusal, strlen(refusal) + 1);
         return false;
     }
     return true;
@@ -91,10 +120,10 @@ static const char *take_line(const char *text, char line_out[STORE_SECRET_BYTES]
     return line_out[0] == '\0' ? "is empty; it must contain one line" : NULL;
 }
 
-bool credential_read_line(const char *setting, const char *path, char line_out[STORE_SECRET_BYTES],
-                          char reason_out[HENGE_REASON_BYTES]) {
+bool credential_read_line(const char *setting, const char *path, bool must_be_private,
+                          char line_out[STORE_SECRET_BYTES], char reason_out[HENGE_REASON_BYTES]) {
     struct content content = {0};
-    bool is_read = load(setting, path, &content, reason_out);
+    bool is_read = load(setting, path, must_be_private, &content, reason_out);
     if (is_read) {
         const char *problem = plain_text_make(content.bytes, &content.size, content.capacity);
         problem = problem != NULL ? problem : take_line(content.bytes, line_out);
@@ -122,7 +151,7 @@ bool credential_trim(char *line) {
 char *credential_read_pem(const char *setting, const char *path,
                           char reason_out[HENGE_REASON_BYTES]) {
     struct content content = {0};
-    if (load(setting, path, &content, reason_out)) {
+    if (load(setting, path, false, &content, reason_out)) {
         const char *problem = pem_extract(content.bytes, &content.size, content.capacity);
         if (problem == NULL) {
             return content.bytes;

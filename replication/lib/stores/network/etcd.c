@@ -86,9 +86,9 @@ static bool is_valid_token(const char *token) {
     return token != NULL && strlen(token) < STORE_SECRET_BYTES && strpbrk(token, "\r\n") == NULL;
 }
 
-static bool read_password(const char *path, char line_out[STORE_SECRET_BYTES],
+static bool read_password(const char *path, bool must_be_private, char line_out[STORE_SECRET_BYTES],
                           char reason_out[HENGE_REASON_BYTES]) {
-    if (!credential_read_line("password_file", path, line_out, reason_out)) {
+    if (!credential_read_line("password_file", path, must_be_private, line_out, reason_out)) {
         return false;
     }
     (void)snprintf(reason_out, HENGE_REASON_BYTES,
@@ -136,7 +136,7 @@ static enum attempt authenticate(struct network_store *store, struct backend_cal
     char line[STORE_SECRET_BYTES];
     char reason[HENGE_REASON_BYTES];
     enum attempt outcome = ATTEMPT_DONE;
-    if (!read_password(store->password_file, line, reason)) {
+    if (!read_password(store->password_file, false, line, reason)) {
         backend_call_fail(call, HENGE_INVALID, "%s", reason);
     } else {
         outcome = log_in(store, call, line);

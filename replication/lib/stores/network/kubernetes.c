@@ -177,9 +177,9 @@ static enum attempt write_record(struct network_store *store, struct backend_cal
 }
 
 /* A token contains no spaces, so any surrounding whitespace was copied by accident. */
-static bool read_token(const char *path, char token_out[STORE_SECRET_BYTES],
+static bool read_token(const char *path, bool must_be_private, char token_out[STORE_SECRET_BYTES],
                        char reason_out[HENGE_REASON_BYTES]) {
-    if (!credential_read_line("password_file", path, token_out, reason_out)) {
+    if (!credential_read_line("password_file", path, must_be_private, token_out, reason_out)) {
         return false;
     }
     (void)credential_trim(token_out);
@@ -194,7 +194,7 @@ static enum attempt attempt(struct network_store *store, struct backend_call *ca
     /* The kubelet replaces the token before it expires. */
     char reason[HENGE_REASON_BYTES];
     if (store->password_file[0] != '\0' &&
-        !read_token(store->password_file, store->token, reason)) {
+        !read_token(store->password_file, false, store->token, reason)) {
         backend_call_fail(call, HENGE_INVALID, "%s", reason);
         return ATTEMPT_DONE;
     }
@@ -259,7 +259,8 @@ static const char *qualify_name(struct store_url *url) {
         char namespace[STORE_SECRET_BYTES];
         char path[STORE_PATH_BYTES];
         char unused[HENGE_REASON_BYTES];
-        if (!credential_read_line("namespace", SERVICE_ACCOUNT "namespace", namespace, unused)) {
+        if (!credential_read_line("namespace", SERVICE_ACCOUNT "namespace", false, namespace,
+                                  unused)) {
             return "the store URL has no namespace, and no service account is mounted; use "
                    "kubernetes://HOST:PORT/NAMESPACE/NAME";
         }

@@ -55,8 +55,8 @@ struct network_store {
 struct store_protocol {
     /* Checks the URL, applies defaults and sets `place`. Returns NULL, or what is wrong. */
     const char *(*prepare)(struct network_store *store);
-    /* Reads password_file, and checks the form of its content. */
-    bool (*read_secret)(const char *path, char secret_out[STORE_SECRET_BYTES],
+    /* Reads password_file with credential_read_line, and checks the form of its content. */
+    bool (*read_secret)(const char *path, bool must_be_private, char secret_out[STORE_SECRET_BYTES],
                         char reason_out[HENGE_REASON_BYTES]);
     const char *token_prefix; /* precedes `token` in the Authorization header */
     /* Runs the call against the current endpoint. */

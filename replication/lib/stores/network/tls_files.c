@@ -187,6 +187,13 @@ bool tls_paths_check(const struct tls_paths *paths, char reason_out[HENGE_REASON
     return is_usable;
 }
 
+bool tls_key_is_private(const struct tls_paths *paths, char reason_out[HENGE_REASON_BYTES]) {
+    /* Without a key_file, the key is in the cert_file. */
+    const enum tls_file file = paths->of[TLS_KEY][0] != '\0' ? TLS_KEY : TLS_CERT;
+    return paths->of[file][0] == '\0' ||
+           credential_is_private(settings[file], paths->of[file], reason_out);
+}
+
 static uint64_t expiry_of(const char *pem, bool is_bundle) {
     void *input = openssl.BIO_new_mem_buf(pem, -1);
     void *certificate;

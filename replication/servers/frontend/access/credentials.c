@@ -25,7 +25,7 @@ struct stamp {
 struct source {
     const char *name;
     const char *paths[PATHS_MAX];
-    bool (*load)(char *reason);
+    bool (*load)(enum if_exposed if_exposed, char *reason);
     struct stamp seen, loaded;
     char problem[HENGE_REASON_BYTES]; /* of the last reload, or empty; written under the lock */
 };
@@ -90,9 +90,9 @@ void credentials_describe(struct buffer *text) {
 }
 
 /* --- Loading --- */
-static bool load_passwords(char *reason) {
+static bool load_passwords(enum if_exposed if_exposed, char *reason) {
     struct passwords loaded;
-    if (!passwords_load(configured.password_file, &loaded, reason)) {
+    if (!passwords_load(configured.password_file, if_exposed, &loaded, reason)) {
         return false;
     }
     /* A truncated line would be a guessable password. Some files never have a final newline. */
@@ -123,9 +123,9 @@ static bool is_current(const struct tls_context *loaded, const char *path, char 
     return false;
 }
 
-static bool load_tls(char *reason) {
+static bool load_tls(enum if_exposed if_exposed, char *reason) {
     struct tls_context loaded;
-    if (!tls_context_load(configured.tls, &loaded, reason)) {
+    if (!tls_context_load(configured.tls, if_exposed, &loaded, reason)) {
         return false;
     }
     /* A member starts with an expired certificate, because the others need it as a replica. */
@@ -164,7 +164,7 @@ static void poll_source(struct source *source) {
         (source->problem[0] == '\0' && memcmp(&stamp, &source->loaded, sizeof(stamp)) == 0)) {
         return;
     }
-    if (source->load(reason)) {
+    if (source->load(ACCEPT_IF_EXPOSED, reason)) {
         server_log(HENGE_LOG_INFO, "reloaded the %s", source->name);
         source->loaded = stamp;
         reason[0] = '\0';
@@ -222,7 +222,7 @@ static bool start_watching(char *reason) {
 
 static bool open_source(struct source *source, char *reason) {
     source->seen = source->loaded = stamp_of(source);
-    return source->load(reason);
+    return source->load(REFUSE_IF_EXPOSED, reason);
 }
 
 static bool prepare(const struct credential_files *files, char *reason) {
@@ -244,8 +244,9 @@ bool credentials_check(const struct credential_files *files, char *reason) {
     struct tls_context loaded = {0};
     if (!prepare(files, reason) ||
         (files->password_file[0] != '\0' &&
-         !passwords_load(files->password_file, &checked, reason)) ||
-        (files->tls.cert_file[0] != '\0' && !tls_context_load(files->tls, &loaded, reason))) {
+         !passwords_load(files->password_file, REFUSE_IF_EXPOSED, &checked, reason)) ||
+        (files->tls.cert_file[0] != '\0' &&
+         !tls_context_load(files->tls, REFUSE_IF_EXPOSED, &loaded, reason))) {
         return false;
     }
     passwords_warn(files->password_file, &checked);

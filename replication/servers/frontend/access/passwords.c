@@ -2,7 +2,6 @@
 #include "replication/servers/frontend/access/passwords.h"
 
 #include "base/plain_text.h"
-#include "replication/servers/frontend/access/secret_file.h"
 #include "replication/servers/frontend/support/log.h"
 
 #include <ctype.h>
@@ -197,10 +196,12 @@ static bool parse(const char *path, struct secret_file *file, struct passwords *
     return out->count > 0;
 }
 
-bool passwords_load(const char *path, struct passwords *out, char *reason) {
+bool passwords_load(const char *path, enum if_exposed if_exposed, struct passwords *out,
+                    char *reason) {
     struct secret_file file;
-    const bool is_ok = secret_file_read("password_file", path, FILE_BYTES_MAX, &file, reason) &&
-                       parse(path, &file, out, reason);
+    const bool is_ok =
+        secret_file_read("password_file", path, if_exposed, FILE_BYTES_MAX, &file, reason) &&
+        parse(path, &file, out, reason);
     secret_file_free(&file);
     return is_ok;
 }

@@ -8,6 +8,7 @@
 #ifndef REPLICATION_SERVERS_FRONTEND_ACCESS_PASSWORDS_H
 #define REPLICATION_SERVERS_FRONTEND_ACCESS_PASSWORDS_H
 
+#include "replication/servers/frontend/access/secret_file.h"
 #include "replication/servers/frontend/frontend.h"
 
 #define DEFAULT_USER ((struct slice){"default", 7})
@@ -27,7 +28,8 @@ struct passwords {
 };
 
 /* Fails if the file has no password. `reason` has HENGE_REASON_BYTES, and never quotes the file. */
-bool passwords_load(const char *path, struct passwords *out, char *reason);
+bool passwords_load(const char *path, enum if_exposed if_exposed, struct passwords *out,
+                    char *reason);
 void passwords_warn(const char *path, const struct passwords *passwords); /* logs the doubts */
 bool passwords_digest(struct slice user, struct slice password,
                       unsigned char digest_out[PASSWORD_DIGEST_BYTES]);

@@ -4,16 +4,17 @@
 #include "base/plain_text.h"
 
 #include <errno.h>
-#include <henge/config.h>
+#include <henge/secrets.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 /* Returns an error number. */
-static int read_all(FILE *stream, size_t bytes_max, struct secret_file *out) {
+static int read_all(int fd, size_t bytes_max, struct secret_file *out) {
     struct stat status;
-    if (fstat(fileno(stream), &status) != 0) {
+    if (fstat(fd, &status) != 0) {
         return errno;
     }
     /* A pipe has no size. */
@@ -24,9 +25,11 @@ static int read_all(FILE *stream, size_t bytes_max, struct secret_file *out) {
     if (out->bytes == NULL) {
         return ENOMEM;
     }
-    out->size = fread(out->bytes, 1, size_max + 1, stream);
-    if (ferror(stream)) {
-        return errno;
+    for (ssize_t count = 1; count > 0 && out->size <= size_max; out->size += (size_t)count) {
+        count = read(fd, out->bytes + out->size, size_max + 1 - out->size);
+        if (count < 0) {
+            return errno;
+        }
     }
     if (out->size > size_max) {
         return has_size ? EAGAIN : EFBIG; /* the former if it is still being written */
@@ -34,13 +37,18 @@ static int read_all(FILE *stream, size_t bytes_max, struct secret_file *out) {
     return 0;
 }
 
-bool secret_file_read(const char *setting, const char *path, size_t bytes_max,
-                      struct secret_file *out, char *reason) {
-    *out = (struct secret_file){0};
-    FILE *stream = fopen(path, "re");
-    const int error = stream != NULL ? read_all(stream, bytes_max, out) : errno;
-    if (stream != NULL) {
-        fclose(stream);
+bool secret_file_read(const char *setting, const char *path, enum if_exposed if_exposed,
+                      size_t bytes_max, struct secret_file *out, char *reason) {
+    *out = (struct secret_file){};
+    const int fd = henge_secret_open(setting, path, 0, reason, HENGE_REASON_BYTES);
+    if (fd >= 0 && reason[0] != '\0' && if_exposed == REFUSE_IF_EXPOSED) {
+        close(fd);
+        return false;
+    }
+    reason[0] = '\0';
+    const int error = fd >= 0 ? read_all(fd, bytes_max, out) : errno;
+    if (fd >= 0) {
+        close(fd);
     }
     if (error != 0) {
         snprintf(reason, HENGE_REASON_BYTES, "cannot read %s %s: %s", setting, path,

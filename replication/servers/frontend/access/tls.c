@@ -117,7 +117,8 @@ static void create_socket_method(void) {
 }
 
 /* --- Contexts --- */
-bool tls_context_load(struct tls_files files, struct tls_context *out, char *reason) {
+bool tls_context_load(struct tls_files files, enum if_exposed if_exposed, struct tls_context *out,
+                      char *reason) {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, create_socket_method);
     SSL_CTX *ssl = socket_method != NULL ? SSL_CTX_new(TLS_server_method()) : NULL;
@@ -125,7 +126,7 @@ bool tls_context_load(struct tls_files files, struct tls_context *out, char *rea
         snprintf(reason, HENGE_REASON_BYTES, "OpenSSL cannot create a TLS context");
         return false;
     }
-    if (!tls_files_use(ssl, files, out->validity, reason)) {
+    if (!tls_files_use(ssl, files, if_exposed, out->validity, reason)) {
         SSL_CTX_free(ssl);
         return false;
     }

@@ -17,7 +17,8 @@ struct tls_context {
 };
 
 /* `reason` has HENGE_REASON_BYTES. */
-bool tls_context_load(struct tls_files files, struct tls_context *out, char *reason);
+bool tls_context_load(struct tls_files files, enum if_exposed if_exposed, struct tls_context *out,
+                      char *reason);
 void tls_context_free(struct tls_context *context); /* its connections remain usable */
 
 struct tls *tls_open(const struct tls_context *context, int fd); /* NULL if there is no memory */

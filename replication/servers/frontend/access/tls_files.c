@@ -2,7 +2,6 @@
 #include "replication/servers/frontend/access/tls_files.h"
 
 #include "base/pem.h"
-#include "replication/servers/frontend/access/secret_file.h"
 
 #include <henge/config.h>
 #include <openssl/err.h>
@@ -120,9 +119,10 @@ static void explain(const char *setting, const char *path, const char *problem, 
 }
 
 static bool use_file(const struct loader *loader, const char *setting, const char *path,
-                     bool (*use)(const struct loader *loader, BIO *pem), char *reason) {
+                     enum if_exposed if_exposed, bool (*use)(const struct loader *loader, BIO *pem),
+                     char *reason) {
     struct secret_file file;
-    if (!secret_file_read(setting, path, FILE_BYTES_MAX, &file, reason)) {
+    if (!secret_file_read(setting, path, if_exposed, FILE_BYTES_MAX, &file, reason)) {
         return false;
     }
     const char *problem = pem_extract(file.bytes, &file.size, file.capacity);
@@ -137,13 +137,15 @@ static bool use_file(const struct loader *loader, const char *setting, const cha
     return is_used;
 }
 
-bool tls_files_use(SSL_CTX *ssl, struct tls_files files,
+bool tls_files_use(SSL_CTX *ssl, struct tls_files files, enum if_exposed if_exposed,
                    struct validity validity_out[TLS_CERTIFICATE_COUNT], char *reason) {
     const struct loader loader = {ssl, validity_out};
     memset(validity_out, 0, TLS_CERTIFICATE_COUNT * sizeof(*validity_out));
     ERR_clear_error();
-    return use_file(&loader, "tls_cert_file", files.cert_file, use_chain, reason) &&
-           use_file(&loader, "tls_key_file", files.key_file, use_key, reason) &&
+    return use_file(&loader, "tls_cert_file", files.cert_file, ACCEPT_IF_EXPOSED, use_chain,
+                    reason) &&
+           use_file(&loader, "tls_key_file", files.key_file, if_exposed, use_key, reason) &&
            (files.client_ca_file[0] == '\0' ||
-            use_file(&loader, "tls_client_ca_file", files.client_ca_file, use_client_cas, reason));
+            use_file(&loader, "tls_client_ca_file", files.client_ca_file, ACCEPT_IF_EXPOSED,
+                     use_client_cas, reason));
 }

@@ -2,6 +2,8 @@
 #ifndef REPLICATION_SERVERS_FRONTEND_ACCESS_TLS_FILES_H
 #define REPLICATION_SERVERS_FRONTEND_ACCESS_TLS_FILES_H
 
+#include "replication/servers/frontend/access/secret_file.h"
+
 #include <stdint.h>
 
 /* PEM files. If client_ca_file is not empty, clients must present a certificate that it signed. */
@@ -29,7 +31,7 @@ int64_t tls_files_expiry_s(const struct validity validity[TLS_CERTIFICATE_COUNT]
 
 struct ssl_ctx_st;
 
-/* `reason` has HENGE_REASON_BYTES. */
-bool tls_files_use(struct ssl_ctx_st *ssl, struct tls_files files,
+/* if_exposed applies to the key. `reason` has HENGE_REASON_BYTES. */
+bool tls_files_use(struct ssl_ctx_st *ssl, struct tls_files files, enum if_exposed if_exposed,
                    struct validity validity_out[TLS_CERTIFICATE_COUNT], char *reason);
 #endif

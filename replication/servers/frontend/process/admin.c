@@ -132,7 +132,7 @@ void admin_open(struct server_admin *admin, struct henge_node *node,
     char reason[HENGE_REASON_BYTES];
     admin->node = node;
     admin->replica = replica;
-    health_open(node);
+    health_open(node, settings);
     if (henge_admin_open(node, &settings->config, &options, &admin->handle, reason,
                          sizeof(reason)) != HENGE_OK) {
         server_log(HENGE_LOG_WARN, "running without a control socket and a status page: %s",

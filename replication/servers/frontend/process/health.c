@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <henge/conditions.h>
+#include <henge/secrets.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -154,14 +155,29 @@ static const struct rule {
 
 enum { RULES = sizeof(rules) / sizeof(rules[0]) };
 
-void health_open(struct henge_node *node) {
+static void warn_unless_defined(const char *name, enum henge_status status) {
+    if (status != HENGE_OK) {
+        server_log(HENGE_LOG_WARN, "the condition %s will not be reported: %s", name,
+                   henge_status_text(status));
+    }
+}
+
+static enum henge_status watch_secrets(struct henge_node *node,
+                                       const struct server_settings *settings) {
+    enum henge_status status = henge_secret_watch(node, "password_file", settings->password_file);
+    if (status == HENGE_OK) {
+        status = henge_secret_watch(node, "tls_key_file", settings->tls_key_file);
+    }
+    return status == HENGE_OK && settings->config_file != nullptr
+               ? henge_secret_watch_config(node, settings->config_file)
+               : status;
+}
+
+void health_open(struct henge_node *node, const struct server_settings *settings) {
+    warn_unless_defined("secret_exposed", watch_secrets(node, settings));
     for (const struct rule *rule = rules; rule < rules + RULES; rule++) {
-        const enum henge_status status =
-            henge_condition_define(node, rule->name, rule->severity, false);
-        if (status != HENGE_OK) {
-            server_log(HENGE_LOG_WARN, "the condition %s will not be reported: %s", rule->name,
-                       henge_status_text(status));
-        }
+        warn_unless_defined(rule->name,
+                            henge_condition_define(node, rule->name, rule->severity, false));
     }
 }
 

@@ -7,10 +7,13 @@
 #ifndef REPLICATION_SERVERS_FRONTEND_PROCESS_HEALTH_H
 #define REPLICATION_SERVERS_FRONTEND_PROCESS_HEALTH_H
 
+#include "replication/servers/frontend/process/settings.h"
+
 #include <henge/node.h>
 
-/* Defines the conditions. Call it before the operator interface is opened. */
-void health_open(struct henge_node *node);
+/* Defines the conditions, and has the node watch the files with secrets. Call it before the
+ * operator interface is opened. */
+void health_open(struct henge_node *node, const struct server_settings *settings);
 /* Call it in each loop iteration of one thread. It blocks briefly when a condition changes. */
 void health_watch(struct henge_node *node, size_t clients_max, uint64_t now_ns);
 #endif

@@ -33,6 +33,7 @@ struct server_settings {
 
     /* Not in the table: */
     struct henge_config config;
+    const char *config_file;             /* or nullptr */
     const char *control, *http, *remote; /* for struct henge_admin_options */
     size_t members;                      /* the second argument, for kv's gossip mode; or 0 */
     int ready_fd;                        /* -1: none */

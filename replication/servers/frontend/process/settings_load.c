@@ -273,6 +273,7 @@ void settings_load(enum server_kind kind, int argc, char **argv,
                                              .is_standalone = runs_alone,
                                              .pin = "no",
                                              .config = options.config,
+                                             .config_file = options.file,
                                              .ready_fd = options.ready_fd,
                                              .validates = options.validate};
     arguments_parse(settings_out);

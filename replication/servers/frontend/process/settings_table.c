@@ -39,12 +39,15 @@ const struct setting_row setting_rows[] = {
                     "for the user named default, or USER:PASSWORD, which is also the form for a "
                     "password with a colon. Lines that start with # are comments. A user can have "
                     "several passwords, and all users have full access. Changes take effect "
-                    "within about a second, for later logins."},
+                    "within about a second, for later logins. The file must not be accessible to "
+                    "other users."},
     {PATH(tls_cert_file),
      .description = "PEM certificate, followed by any intermediates. With it, the client ports "
                     "accept only TLS 1.2 or later. Changes to the TLS files take effect within "
                     "about a second, for new connections."},
-    {PATH(tls_key_file), .description = "Unencrypted PEM private key of tls_cert_file."},
+    {PATH(tls_key_file),
+     .description = "Unencrypted PEM private key of tls_cert_file. It must not be accessible "
+                    "to other users."},
     {PATH(tls_client_ca_file),
      .description = "Requires clients to present a certificate from one of the CAs in this PEM "
                     "file, in addition to any password."},

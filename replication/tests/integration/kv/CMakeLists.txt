@@ -135,7 +135,7 @@ foreach(scenario protected certificates intermediate_ca addresses)
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
 endforeach()
 henge_waits(5 kv_access_protected kv_access_addresses)
-foreach(scenario credentials clients)
+foreach(scenario credentials exposure clients)
     henge_integration_test(kv_conditions_${scenario} TIER ci SANITIZED long SCRIPT conditions.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
     henge_waits(15 kv_conditions_${scenario})

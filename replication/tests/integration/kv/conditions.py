@@ -5,6 +5,7 @@ import os
 import re
 import resource
 import socket
+import ssl
 import sys
 import tempfile
 import time
@@ -125,6 +126,44 @@ def credentials(program, directory):
         cluster.close()
 
 
+def exposure(program, directory):
+    """A start refuses a secret that every user can read, but a running member applies it."""
+    os.umask(0o022)
+    os.chmod(directory, 0o755)
+    issuer, cert, passwords = Issuer(directory), f"{directory}/cert", f"{directory}/passwords"
+    replace(cert, issuer.issue(-DAY, 90 * DAY))
+    replace(passwords, "first\n")
+    cluster = KvCluster(program, directory, 1, **OPTIONS, variables={
+        "KV_TLS_CERT_FILE": cert, "KV_TLS_KEY_FILE": issuer.key, "KV_PASSWORD_FILE": passwords})
+    member = cluster.members[0]
+
+    def await_cause(words):
+        def problem():
+            active = json.loads(member.henge("status", "--json").stdout)["conditions"]
+            cause = "".join(each["cause"] for each in active if each["name"] == "secret_exposed")
+            return not (words in cause if words else cause == "") and f"the cause is '{cause}'"
+        until(problem)
+
+    os.chmod(issuer.key, 0o644)
+    for setting, path in ("password_file", passwords), ("tls_key_file", issuer.key):
+        done = member.run_to_exit()
+        assert done.returncode != 0 and re.search(f"{setting}: .*chmod o-rw", done.stderr), done
+        os.chmod(path, 0o640)
+    member.password, member.tls = "first", ssl.create_default_context(cafile=cert)
+    member.tls.check_hostname = False
+    with cluster:
+        replace(issuer.key, Path(issuer.key).read_text())
+        await_cause("tls_key_file")
+        replace(passwords, "second\n")
+        await_cause("password_file")
+        until(lambda: member.ask("auth", "second") != "OK" and "the new password is rejected")
+        replace(cert, issuer.issue(-89 * DAY, DAY))
+        await_conditions(member, certificate_expiring="")
+        for path in passwords, issuer.key:
+            os.chmod(path, 0o600)
+        await_cause("")
+
+
 def clients(program, directory):
     replace(f"{directory}/passwords", "secret\n")
     cluster = KvCluster(program, directory, 1, **OPTIONS, wrapper=["prlimit", "--nofile=256"],
@@ -162,4 +201,5 @@ def clients(program, directory):
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as path:
-        {each.__name__: each for each in (credentials, clients)}[sys.argv[2]](sys.argv[1], path)
+        scenarios = {each.__name__: each for each in (credentials, exposure, clients)}
+        scenarios[sys.argv[2]](sys.argv[1], path)

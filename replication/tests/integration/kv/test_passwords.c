@@ -21,7 +21,7 @@ static bool load(const char *text, size_t size) {
     const int fd = memfd_create("passwords", MFD_CLOEXEC);
     cr_assert_eq(write(fd, text, size), (ssize_t)size);
     snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-    const bool is_loaded = passwords_load(path, &passwords, reason);
+    const bool is_loaded = passwords_load(path, REFUSE_IF_EXPOSED, &passwords, reason);
     close(fd);
     return is_loaded;
 }
