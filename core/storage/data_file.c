@@ -123,7 +123,7 @@ bool data_hex_read(const char *text, size_t count, uint8_t *bytes_out) {
 
 static const char accepted_word[] = "accepted ";
 /* Changes with OLDEST_SUPPORTED_RELEASE, so that each member checks its cluster once more. */
-static const char release_line[] = "release 0.8\n";
+static const char release_line[] = "release 0.9\n";
 
 enum { GENERATION_TEXT_BYTES = 128 };
 

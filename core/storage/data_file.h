@@ -59,7 +59,7 @@ bool data_file_set_aside(const struct data_file *file);
  *
  *     1797617040123
  *     accepted 1797617040123
- *     release 0.8
+ *     release 0.9
  *
  * A generation is the time at which a node started, in milliseconds since 1970. Members ignore a
  * process whose generation is not higher than its predecessor's, so this file protects a node that

@@ -419,7 +419,7 @@ enum henge_status node_files_write(struct node_files *files, struct node_facts *
     struct failure failure = {.suffix = NULL};
     keys_put(files, &failure); /* immediately, because another member is waiting for it */
     const bool is_early = runtime_clock_now(files->clock) < files->write_after_ns && !is_last;
-    /* Earlier releases cannot read today's lists of owners and peers. */
+    /* After a withdrawal, an unsupported release could not read today's lists. */
     const bool keeps_lists = facts->is_first_start && !files->is_unused;
     if (facts->has_withdrawn) {
         forget_departure(&files->ring, facts);

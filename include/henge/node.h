@@ -22,7 +22,7 @@
  * calls return HENGE_CONFLICT. To recover, destroy it and create a node with a different name.
  *
  * Unsupported releases. On its first start with this release, a node withdraws if it meets a member
- * from before 0.7.0, even after henge_open has succeeded. It then has the condition
+ * from before 0.8.0, even after henge_open has succeeded. It then has the condition
  * upgrade_refused, and calls that change its record or the ring return HENGE_REFUSED. */
 #ifndef HENGE_NODE_H
 #define HENGE_NODE_H

@@ -30,11 +30,10 @@ bool boot_id_version(const uint8_t boot_id[RECORD_BOOT_BYTES], struct henge_vers
     return true;
 }
 
-/* That feature is the last one that OLDEST_SUPPORTED_RELEASE has added. */
 bool boot_id_is_supported(const uint8_t boot_id[RECORD_BOOT_BYTES]) {
     struct henge_version version;
     return boot_id_version(boot_id, &version) &&
-           (version.features & HENGE_FEATURE_OWNER_DIGEST) != 0;
+           (version.major > 0 || version.minor >= OLDEST_SUPPORTED_MINOR);
 }
 
 void boot_id_release_text(const uint8_t boot_id[RECORD_BOOT_BYTES],

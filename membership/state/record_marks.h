@@ -35,15 +35,15 @@ void boot_id_mark(uint8_t boot_id[RECORD_BOOT_BYTES], const struct henge_version
 bool boot_id_version(const uint8_t boot_id[RECORD_BOOT_BYTES], struct henge_version *version_out);
 
 /* The oldest release that may run in one cluster with this one, and the step for an older one. */
-#define OLDEST_SUPPORTED_RELEASE "0.7.0"
+#define OLDEST_SUPPORTED_RELEASE "0.8.0"
 #define UPGRADE_STEP                                                                               \
     "upgrade to " OLDEST_SUPPORTED_RELEASE " first, or stop the whole cluster and "                \
     "upgrade all members together"
 
-enum { RELEASE_TEXT_BYTES = 24 };
+enum { OLDEST_SUPPORTED_MINOR = 8, RELEASE_TEXT_BYTES = 24 };
 
 bool boot_id_is_supported(const uint8_t boot_id[RECORD_BOOT_BYTES]);
-/* Writes what such a process runs, such as "henge 0.6.0". */
+/* Writes what such a process runs, such as "henge 0.7.0". */
 void boot_id_release_text(const uint8_t boot_id[RECORD_BOOT_BYTES],
                           char text_out[RELEASE_TEXT_BYTES]);
 

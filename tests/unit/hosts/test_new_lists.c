@@ -53,7 +53,7 @@ Test(new_lists, routers_that_started_first_give_a_minority_no_votes) {
     repeat(join_routers_to_minority, 8);
 }
 
-/* As if its seed ran 0.7.0, whose reply does not state its side. */
+/* As if its seed had yet to find out that it is in a minority. */
 static void forget_side_of_seed(int host) {
     struct owners *owners = hosts[host].node->gossip->membership->owners;
     own_side_inherit(&owners->side, owners->state, false);

@@ -5,15 +5,14 @@
 #include "tests/unit/hosts/operator.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
-#include <unistd.h>
 
 enum { OLD = 5, FILE_BYTES = 1 << 14 };
 
 TestSuite(releases, .init = operator_begin, .fini = operator_end, .timeout = 60);
 
-/* The host runs today's code, but advertises what 0.6.0 does. */
+/* The host runs today's code, but advertises what 0.7.0 does. */
 static void start_old(void) {
-    const struct henge_version old = {.minor = 6, .features = HENGE_FEATURE_OWNER_DIGEST - 1};
+    const struct henge_version old = {.minor = 7, .features = 2 * HENGE_FEATURE_OWNER_DIGEST - 1};
     configure(HOST(OLD), "data_dir", "");
     cr_assert_eq(host_start(OLD), HENGE_OK);
     struct membership *membership = hosts[OLD].node->gossip->membership;
@@ -25,7 +24,7 @@ static void start_old(void) {
     merge_self(state, &liveness, record_pool_get(state->record_pool, &fields));
 }
 
-/* As if it had come through a seed of 0.7.0. */
+/* As if it had come through a seed of 0.8.0. */
 static void let_old_member_in(void) {
     start_old();
     join(0, OLD);
@@ -43,20 +42,23 @@ static void read_file(int host, const char *suffix, char text_out[FILE_BYTES]) {
     fclose(file);
 }
 
-/* Makes the data_dir of a stopped host one that this release has never used. */
-static void remove_release_line(int host) {
+/* Makes the data_dir of a stopped host one that 0.8.0 has used last. */
+static void mark_previous_release(int host) {
     char text[FILE_BYTES];
     read_file(host, "generation", text);
-    cr_assert_not_null(strstr(text, "release"));
-    cr_assert_eq(truncate(path_of(host, "generation"), strstr(text, "release") - text), 0);
+    char *line = strstr(text, "release");
+    cr_assert_not_null(line);
+    *line = '\0';
+    FILE *file = fopen(path_of(host, "generation"), "w");
+    cr_assert(file != nullptr && fprintf(file, "%srelease 0.8\n", text) > 0 && fclose(file) == 0);
 }
 
 Test(releases, a_seed_refuses_an_older_member_however_long_it_tries) {
     form(HOSTS(0, 2));
     start_old();
     cr_assert_eq(host_join(OLD, 0, HOSTS_WAIT_MS), HENGE_REFUSED);
-    cr_assert(has_logged(0, "h5 cannot join, because it runs henge 0.6.0"));
-    cr_assert(has_logged(0, "upgrade to 0.7.0 first, or stop the whole cluster"));
+    cr_assert(has_logged(0, "h5 cannot join, because it runs henge 0.7.0"));
+    cr_assert(has_logged(0, "upgrade to 0.8.0 first, or stop the whole cluster"));
     run(5 * MINUTE);
     cr_assert_eq(ring_on(0), HOSTS(0, 2));
     cr_assert_eq(ring_on(OLD), HOST(OLD));
@@ -74,8 +76,8 @@ Test(releases, a_new_member_withdraws_from_a_cluster_with_an_older_one) {
     cr_assert_eq(host_start(3), HENGE_OK);
     cr_assert_eq(host_join(3, 1, HOSTS_WAIT_MS), HENGE_REFUSED);
     cr_assert_eq(henge_node_join_report(hosts[3].node, report, sizeof(report)), HENGE_OK);
-    cr_assert_not_null(strstr(report, "h5 runs henge 0.6.0"));
-    cr_assert_not_null(strstr(report, "upgrade to 0.7.0 first, or stop the whole cluster"));
+    cr_assert_not_null(strstr(report, "h5 runs henge 0.7.0"));
+    cr_assert_not_null(strstr(report, "upgrade to 0.8.0 first, or stop the whole cluster"));
     settle();
     cr_assert(has(3, "upgrade_refused"));
     cr_assert_not(has_logged(3, "name"));
@@ -89,7 +91,7 @@ Test(releases, a_refused_upgrade_changes_no_list_and_gives_up_no_place) {
     configure(~0U, "ring.policy", "storage");
     form(HOSTS(0, 2));
     crash(HOST(2));
-    remove_release_line(2);
+    mark_previous_release(2);
     let_old_member_in();
     read_file(2, "owners", owners[0]);
     read_file(2, "peers", peers[0]);
@@ -117,7 +119,7 @@ Test(releases, a_dead_older_member_stays_an_owner_and_refuses_no_upgrade) {
     form(HOSTS(0, 2));
     let_old_member_in();
     crash(HOST(2) | HOST(OLD));
-    remove_release_line(2);
+    mark_previous_release(2);
     settle();
     restart(HOST(2), 0);
     settle();
@@ -169,7 +171,7 @@ Test(releases, only_the_older_member_may_stop_until_it_is_upgraded) {
     form(HOSTS(0, 3));
     let_old_member_in();
     cr_assert_neq(check_stop("h1", reason), HENGE_STOP_SAFE);
-    cr_assert_not_null(strstr(reason, "h5 runs henge 0.6.0"), "%s", reason);
+    cr_assert_not_null(strstr(reason, "h5 runs henge 0.7.0"), "%s", reason);
     cr_assert_eq(check_stop("h5", reason), HENGE_STOP_SAFE, "%s", reason);
     crash(HOST(OLD));
     start(HOST(OLD), 0);

@@ -157,7 +157,8 @@ static void peer_fill(struct peer_record *peer, const struct topology_member *me
     (void)snprintf(peer->strings, sizeof(peer->strings), "%s%c%c%c%s", member->name, 0, 0, 0,
                    member->zone);
     boot_id_mark(peer->boot_id,
-                 &(struct henge_version){.features = HENGE_FEATURE_HEALTH | HENGE_FEATURE_TOPOLOGY |
+                 &(struct henge_version){.minor = OLDEST_SUPPORTED_MINOR,
+                                         .features = HENGE_FEATURE_HEALTH | HENGE_FEATURE_TOPOLOGY |
                                                      HENGE_FEATURE_PARTITIONS |
                                                      HENGE_FEATURE_OWNER_DIGEST});
     topology_report_write(

@@ -106,7 +106,7 @@ static struct record_fields fields_of(uint32_t number) {
                                    .vnodes = 100,
                                    .ring_state = peer->ring_state,
                                    .leave_commitment = {LEAVE_SECRET}};
-    boot_id_mark(fields.boot_id, &(struct henge_version){.features = peer->features});
+    boot_id_mark(fields.boot_id, &(struct henge_version){.minor = peer->minor});
     return fields;
 }
 
@@ -127,7 +127,7 @@ void start(uint32_t members) {
                                           .generation = START_MS,
                                           .weight = 1,
                                           .ring_state = HENGE_RING_ACTIVE,
-                                          .features = HENGE_FEATURE_OWNER_DIGEST};
+                                          .minor = OLDEST_SUPPORTED_MINOR};
     }
     const struct record_fields fields = fields_of(0);
     const struct membership_settings settings = {.self = &fields,

@@ -23,8 +23,9 @@ struct scripted_peer {
     char name[16];
     const char *role;
     uint64_t generation;
-    uint32_t version, features, marks;
+    uint32_t version, marks;
     uint16_t weight;
+    uint8_t minor; /* of its release */
     uint8_t ring_state;
     bool is_placed; /* the installed ring names it, if there is one */
     bool is_silent; /* it ignores quorum checks */

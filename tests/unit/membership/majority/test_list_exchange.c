@@ -157,7 +157,7 @@ Test(list_exchange, only_a_list_of_the_same_rank_or_a_higher_one_confirms_newcom
 
 Test(list_exchange, a_member_of_an_unsupported_release_is_never_asked) {
     start(1);
-    peers[1].features = 0;
+    peers[1].minor--;
     announce(1);
     run(60 * SECOND);
     cr_assert_eq(owners->count, 0);
