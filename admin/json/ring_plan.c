@@ -325,7 +325,6 @@ static json_t *compare(const struct side *before, const struct side *after, size
     }
     json_t *document = json_object();
     json_put_u64(document, "count", owners);
-    json_put_bool(document, "supports_placements", true);
     json_put(document, "moved", json_real(primaries.share));
     json_put(document, "lists_moved", json_real(lists.share));
     json_put(document, "copies", json_real(lists.copies));

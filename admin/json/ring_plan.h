@@ -33,7 +33,6 @@ struct ring_plan {
  *      "name","zone","weight_before","weight_after","share_before","share_after",
  *      "replicas_before","replicas_after"}]}
  *
- *     supports_placements  true; the CLI of 0.7.0 requires it with "placements"
  *     is_estimate    the real change may move other keys, and "warning" says why
  *     moved          part of the hash space that gets another first owner
  *     lists_moved    part of the hash space whose list of owners changes

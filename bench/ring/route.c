@@ -283,9 +283,7 @@ static bool sample_agrees(const struct route_tables *tables, const struct route_
  * result. */
 static bool add_cases(const struct route_method *methods, const struct route_tables *tables,
                       unsigned required, const char *prefix) {
-    const bool has_keys = tables->library == NULL || tables->library->view_locate_keys != NULL;
-    const unsigned lacking =
-        (has_keys ? 0 : METHOD_NEEDS_KEYS) | (tables->ketama != NULL ? 0 : METHOD_NEEDS_KETAMA);
+    const unsigned lacking = tables->ketama != NULL ? 0 : METHOD_NEEDS_KETAMA;
     for (const struct route_method *method = methods; method->name != NULL; method++) {
         if ((method->flags & (lacking | required)) != required) {
             continue;

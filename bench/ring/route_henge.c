@@ -235,7 +235,7 @@ static void by_locate_all_keys(const struct route_tables *tables, const struct r
 
 enum {
     FIRST_UP_BATCHED = METHOD_FIRST_UP | METHOD_BATCHED,
-    KEYS_BATCHED = FIRST_UP_BATCHED | METHOD_NEEDS_KEYS | METHOD_DESCRIBED
+    KEYS_BATCHED = FIRST_UP_BATCHED | METHOD_DESCRIBED
 };
 
 const struct route_method METHODS[] = {

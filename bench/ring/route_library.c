@@ -26,15 +26,14 @@ static bool load(struct route_library *library, const char *path) {
                              FIND(follower_refresh) && FIND(follower_view) && FIND(ring_hash) &&
                              FIND(view_endpoint) && FIND(view_locate) && FIND(view_locate_many) &&
                              FIND(view_route) && FIND(view_route_many) && FIND(view_locate_all) &&
-                             FIND(view_locate_all_many);
+                             FIND(view_locate_all_many) && FIND(view_locate_keys) &&
+                             FIND(view_locate_all_keys);
     if (!is_complete) {
         /* NOLINTNEXTLINE(concurrency-mt-unsafe): there is one thread */
-        fprintf(stderr, "henge bench route: %s; --library takes a libhenge.so of 0.7.0 or later\n",
+        fprintf(stderr, "henge bench route: %s; --library takes a libhenge.so of 0.8.0 or later\n",
                 dlerror());
         return false;
     }
-    (void)FIND(view_locate_keys);
-    (void)FIND(view_locate_all_keys);
     return true;
 }
 

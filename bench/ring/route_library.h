@@ -20,7 +20,6 @@ struct route_library {
     typeof(henge_view_route_many) *view_route_many;
     typeof(henge_view_locate_all) *view_locate_all;
     typeof(henge_view_locate_all_many) *view_locate_all_many;
-    /* NULL in 0.7.0. */
     typeof(henge_view_locate_keys) *view_locate_keys;
     typeof(henge_view_locate_all_keys) *view_locate_all_keys;
 };

@@ -82,8 +82,8 @@ struct henge_transfers; /* opaque */
 /* A field of 0 has its default. */
 struct henge_transfers_options {
     size_t size_bytes;
-    /* Identifies the store ("transfers"), and names its reader in stats. If a node has several
-     * stores, give each its own name, and use the same names on every member. */
+    /* Identifies the store ("transfers"), and names its reader in stats. Use the same name on
+     * every member. If a node has several stores, give each its own name. */
     const char *name;
     uint32_t replicas; /* owners per key, the same on all members: 1..HENGE_ROUTE_OWNERS_MAX (3) */
     /* 1..1024 (8). How many fetches may be in flight. More put more load on the sources. */

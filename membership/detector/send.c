@@ -165,8 +165,7 @@ static struct probe_message ping_of(const struct detector *detector, const struc
                                   .generation = target->generation,
                                   .held = held != NULL ? *held : send_held(detector, peer),
                                   .vitals = send_vitals(detector),
-                                  .checksums = send_checksums(detector, sequence),
-                                  .may_be_short = true};
+                                  .checksums = send_checksums(detector, sequence)};
 }
 
 bool send_ping(struct detector *detector, const struct peer *peer, uint32_t sequence,

@@ -36,9 +36,8 @@ void stray_restored(struct owners *owners, const struct record *record) {
     }
 }
 
-/* A member that omits its origin may belong to any store. */
 static bool is_serving(const struct marker *marker) {
-    return marker->origin != ORIGIN_NONE && !marker->omits_origin && marker->digest != 0 &&
+    return marker->origin != ORIGIN_NONE && marker->digest != 0 &&
            marker->missing != MARKER_NO_MAJORITY;
 }
 

@@ -71,7 +71,6 @@ bool marker_read(const char *text, struct marker *marker_out) {
                                   .instance = (uint32_t)fields[INSTANCE],
                                   .digest = (uint32_t)fields[DIGEST],
                                   .is_clear = fields[CLEAR] != 0};
-    marker_out->omits_origin = origin == NULL;
     marker_out->origin = origin == NULL ? ORIGIN_UNNAMED : strtoull(origin + 1, NULL, 16);
     if (count > PERCENT && fields[REPLICAS] <= HENGE_ROUTE_OWNERS_MAX && fields[PERCENT] <= 100) {
         marker_out->replicas = (uint8_t)fields[REPLICAS];

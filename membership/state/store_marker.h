@@ -6,7 +6,8 @@
  *
  * The fields are hexadecimal numbers, and struct marker describes them. STATE has `standing` in
  * bits 0 to 2, `is_covered` in bit 3, `is_tidy` in bit 4, `haste` in bits 5 to 7, `checks` in bits
- * 8 to 15, and `is_restored` in bit 16. Version 0.7.0 has something else in bits 5 to 7.
+ * 8 to 15, and `is_restored` in bit 16. A marker without ORIGIN, as in an old saved list of owners,
+ * has ORIGIN_UNNAMED.
  *
  * Markers pace joins, drains and restarts. They are never evidence for a DELETE, because a digest
  * recurs when a ring changes back. */
@@ -47,8 +48,7 @@ struct marker {
     uint32_t digest; /* of its ranges in the next ring, when it last had all of them; or 0 */
     bool is_clear;   /* it will own nothing, and the owners have everything that it stores */
 
-    uint64_t origin;   /* the store to which the member belongs */
-    bool omits_origin; /* its release has no origins, so `origin` is ORIGIN_UNNAMED for good */
+    uint64_t origin; /* the store to which the member belongs */
 
     uint8_t replicas; /* 0: missing or invalid, so the store counts as having no data */
     uint8_t percent;  /* how much of its share of the current ring is complete, rounded down */

@@ -27,7 +27,6 @@ static void held_get(struct bytes_reader *reader, bool is_short, struct probe_me
     const uint32_t version = is_short && status == 0 ? 0 : version_get(reader);
     message->held = (struct held){.flags = status, .version = status != 0 ? version : 0};
     message->was_paused = type == MESSAGE_ACK && (flags & WAS_PAUSED) != 0;
-    message->may_be_short = is_short || (type == MESSAGE_PING && (flags & MAY_BE_SHORT) != 0);
 }
 
 enum probe_wire_result probe_wire_get(struct bytes_reader *reader,
@@ -66,9 +65,9 @@ enum probe_wire_result probe_wire_get(struct bytes_reader *reader,
 
 static void held_put(struct bytes_writer *writer, bool is_short,
                      const struct probe_message *message) {
-    const bool allows_short = message->header.type == MESSAGE_PING && message->may_be_short;
+    const bool is_ping = message->header.type == MESSAGE_PING;
     bytes_put_u8(writer, (uint8_t)(message->held.flags | (message->was_paused ? WAS_PAUSED : 0) |
-                                   (allows_short ? MAY_BE_SHORT : 0)));
+                                   (is_ping ? MAY_BE_SHORT : 0)));
     if (!is_short || (message->held.flags & HELD_BITS) != 0) {
         bytes_put_u32(writer, message->held.version);
     }
@@ -78,7 +77,7 @@ void probe_wire_put(struct bytes_writer *writer, const struct probe_message *mes
     struct message_header header = message->header;
     const uint8_t type = header.type;
     ASSERT(type >= MESSAGE_PING && type <= MESSAGE_NOT_ME);
-    const bool is_short = type == MESSAGE_ACK && message->may_be_short && probe_is_own(message);
+    const bool is_short = type == MESSAGE_ACK && probe_is_own(message);
     uint8_t *start = writer->at;
     header.type = is_short ? MESSAGE_SHORT_ACK : type;
     message_header_put(writer, &header);

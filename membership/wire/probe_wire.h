@@ -19,8 +19,8 @@
  * A reply echoes the sequence number of its request. The vitals in an ACK are those of the pinged
  * member, even if an indirect prober forwards it, in which case `held` is empty.
  *
- * If the PING allows it, the pinged member sends its ACK as a SHORT_ACK. That omits the target,
- * which its header already names, and the held version unless there is a held status.
+ * The pinged member sends its ACK as a SHORT_ACK. That omits the target, which its header already
+ * names, and the held version unless there is a held status.
  *
  * Decoding accepts arbitrary input, and yields either a message or an error. A version above
  * VERSION_MAX is malformed. Trailing bytes and unknown flag bits are skipped, so a cluster can run
@@ -35,7 +35,8 @@
 /* The held status: the sender's view of the receiver (PING, ACK) or of the target (PING_REQ).
  *
  *     u8   bit 0 SUSPECT, bit 1 DEAD; none: ALIVE or unknown. The byte also carries bit 2
- *          WAS_PAUSED in an ACK, and bit 3 MAY_BE_SHORT in a PING (struct probe_message)
+ *          WAS_PAUSED in an ACK (struct probe_message). Every PING has bit 3 MAY_BE_SHORT,
+ *          without which 0.8.0 replies with a long ACK
  *     u32  the version with this status; 0 without a flag */
 enum { HELD_SUSPECT = 1, HELD_DEAD = 2, HELD_BITS = HELD_SUSPECT | HELD_DEAD };
 enum { WAS_PAUSED = 4, MAY_BE_SHORT = 8 };
@@ -79,7 +80,6 @@ struct probe_message {
     struct vitals vitals;
     uint8_t checksums;     /* 0 if there are none */
     bool was_paused;       /* an ACK's sender has just resumed, so the ping may have waited there */
-    bool may_be_short;     /* the sender of a PING, or the receiver of an ACK, reads SHORT_ACK */
     uint32_t remaining_us; /* until the sender's probe ends */
 };
 

@@ -17,7 +17,7 @@ static uint8_t inbox_field(const struct henge_messenger *messenger,
 }
 
 static uint8_t features_of(const struct henge_messenger *messenger) {
-    return FEATURE_PING | (messenger->aead.has_aes_gcm ? FEATURE_AES_GCM : 0);
+    return messenger->aead.has_aes_gcm ? FEATURE_AES_GCM : 0;
 }
 
 static uint16_t service_of(const struct henge_messenger *messenger,

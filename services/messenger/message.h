@@ -54,9 +54,9 @@ enum message_kind {
     MESSAGE_PONG    /* the application has dequeued everything that preceded the ping */
 };
 
-/* A connection uses AES-256-GCM if both hellos have FEATURE_AES_GCM. FEATURE_PING is always set,
- * because 0.7.0 sends no pings without it. */
-enum { FEATURE_PING = 1, FEATURE_AES_GCM = 2, HELLO_ANY_INBOX = 255 };
+/* A connection uses AES-256-GCM if both hellos have FEATURE_AES_GCM. Bit 0 is ignored, and
+ * cannot be reused while 0.8.0, which sets it, is supported. */
+enum { FEATURE_AES_GCM = 2, HELLO_ANY_INBOX = 255 };
 
 enum {
     MESSAGE_IS_LAST_TRY = 1, /* PLAIN: must not be returned */

@@ -40,9 +40,3 @@ const struct marker *markers_find(const struct markers *markers, uint32_t name_i
     }
     return NULL;
 }
-
-const struct marker *markers_pair_by_order(const struct markers *own, uint32_t name_id,
-                                           const struct markers *other) {
-    const struct marker *self = markers_find(own, name_id);
-    return self != NULL && own->count == other->count ? &other->all[self - own->all] : NULL;
-}

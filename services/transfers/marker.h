@@ -1,5 +1,5 @@
-/* services/transfers/marker.h - reads the markers of the stores of one role, and pairs them with
- * this node's. membership/state/store_marker.h has their format. Any thread.
+/* services/transfers/marker.h - reads the markers of the stores of one role. Stores pair by name.
+ * membership/state/store_marker.h has their format. Any thread.
  *
  * If the application's metadata leaves no space for them, a node's markers are *unlisted*: its
  * record has only henge.arrived. Every change of a marker still raises the record's payload
@@ -15,9 +15,5 @@ void markers_read_unlisted(const struct store_unlisted *unlisted, uint32_t role_
                            struct markers *markers_out);
 /* Returns NULL if the member has no store of this name. */
 const struct marker *markers_find(const struct markers *markers, uint32_t name_id);
-/* An application may name its stores differently on every node. Those stores pair in the order of
- * creation. Returns the counterpart of the store `name_id`, or NULL. */
-const struct marker *markers_pair_by_order(const struct markers *own, uint32_t name_id,
-                                           const struct markers *other);
 
 #endif

@@ -28,10 +28,8 @@ void origin_tally_add(struct origin_tally *tally, const struct marker *marker);
 /* Returns whether the members of `other` must adopt the origin of `one`. */
 bool origin_prevails(const struct origin_tally *one, const struct origin_tally *other);
 
-/* A member that omits its origin cannot adopt another, so the others have to work with it. */
 static inline bool origin_is_foreign(uint64_t own, const struct marker *marker) {
-    return own != ORIGIN_NONE && marker->origin != ORIGIN_NONE && marker->origin != own &&
-           !marker->omits_origin;
+    return own != ORIGIN_NONE && marker->origin != ORIGIN_NONE && marker->origin != own;
 }
 
 #endif

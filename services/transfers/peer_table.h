@@ -37,10 +37,11 @@ struct store_peer {
     bool is_suspect;
     bool is_stalled; /* its store has stopped polling */
     bool has_chosen_tokens;
-    bool is_foreign; /* it belongs to another store (origin.h) */
-    bool had_store;  /* in any generation */
-    bool is_out;     /* evicted, or gone after a handoff: it holds nothing */
-    bool is_behind;  /* it is in the next ring and does not have all its data for it */
+    bool has_other_names; /* it has stores of this role, but none of this name */
+    bool is_foreign;      /* it belongs to another store (origin.h) */
+    bool had_store;       /* in any generation */
+    bool is_out;          /* evicted, or gone after a handoff: it holds nothing */
+    bool is_behind;       /* it is in the next ring and does not have all its data for it */
 
     /* roster.c: these fields are used if its markers are unlisted. */
     struct requested_markers *requested;  /* NULL: it has never answered */

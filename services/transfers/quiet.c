@@ -17,7 +17,7 @@ static bool is_steady_owner(const struct store_peer *peer) {
 
 static bool is_running(const struct henge_transfers *transfers, const struct store_peer *peer) {
     return peer_is_paired(peer) && !peer->is_suspect && !peer->is_stalled && !peer->lacks_markers &&
-           peer->marker.origin == transfers->creation.origin && !peer->marker.omits_origin;
+           peer->marker.origin == transfers->creation.origin;
 }
 
 static bool has_exchange(const struct store_peer *peer) {

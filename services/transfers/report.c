@@ -114,6 +114,25 @@ static void report_surplus(struct henge_transfers *transfers) {
     }
 }
 
+static bool has_other_names(const struct henge_transfers *, const struct store_peer *peer) {
+    return peer->is_up && peer->has_other_names && peer_is_in_a_ring(peer);
+}
+
+static void report_names(struct henge_transfers *transfers) {
+    char names[NAMES_BYTES];
+    bool has_any = false;
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
+        has_any |= has_other_names(transfers, peer);
+    }
+    if (is_due(transfers, has_any, GRACE_NS, &transfers->reports.names_ns) &&
+        write_names(transfers, has_other_names, names) > 0) {
+        log_write(transfers->env->log, HENGE_LOG_WARN,
+                  "%s: no data can move to or from these members, because their transfers have "
+                  "other names: %s. Use the same henge_transfers_options.name on every member",
+                  transfers->self->name, names);
+    }
+}
+
 /* Every member is untidy while a former one still counts, so that one is the cause. */
 static bool unsettles(const struct henge_transfers *transfers, const struct store_peer *peer) {
     return settled_waits_for(transfers, peer) && !peer->is_up;
@@ -351,6 +370,7 @@ void report_step(struct henge_transfers *transfers) {
     report_stores(transfers);
     report_holders(transfers);
     report_majority(transfers);
+    report_names(transfers);
     report_state(transfers);
     report_fills(transfers);
     report_surplus(transfers);

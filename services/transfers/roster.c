@@ -1,6 +1,5 @@
 /* services/transfers/roster.c - keeps the peer table in sync with the membership: which members are
  * up, have restarted, have their data, or no longer count as holders. */
-#include "base/hash.h"
 #include "base/min_max.h"
 #include "core/node/views/view.h"
 #include "membership/rules/majority.h"
@@ -79,7 +78,7 @@ void roster_origin_changed(struct henge_transfers *transfers) {
         classify(transfers, transfers->peers.all[i]);
     }
     peer_table_touch_all(&transfers->peers);
-    transfers->roster.own_stores = UINT64_MAX; /* the next scan reads every member again */
+    transfers->roster.has_read_markers = false;
     schedule_scan(&transfers->schedule);
     roster_publish_majority(transfers);
 }
@@ -134,23 +133,24 @@ void roster_take_markers(struct henge_transfers *transfers, struct store_peer *p
                               requested->payload_version >= header->markers.payload_version)) {
         return;
     }
+    struct markers markers = {};
+    while (markers.count < header->count && store_entry_get(reader, header->kind, &entry) &&
+           entry.marker.instance != 0) {
+        markers.all[markers.count++] = (struct marker){.role_id = transfers->link->role_id,
+                                                       .name_id = entry.marker.name_id,
+                                                       .instance = entry.marker.instance,
+                                                       .digest = entry.marker.digest,
+                                                       .is_clear = entry.marker.is_clear != 0};
+    }
+    for (uint32_t i = 0; i < markers.count; i++) {
+        markers.all[i].origin = bytes_get_u64(reader);
+    }
+    if (reader->failed) {
+        return;
+    }
     requested->generation = peer->generation;
     requested->payload_version = (uint32_t)header->markers.payload_version;
-    requested->markers.count = 0;
-    while (requested->markers.count < header->count &&
-           store_entry_get(reader, header->kind, &entry) && entry.marker.instance != 0) {
-        requested->markers.all[requested->markers.count++] =
-            (struct marker){.role_id = transfers->link->role_id,
-                            .name_id = entry.marker.name_id,
-                            .instance = entry.marker.instance,
-                            .digest = entry.marker.digest,
-                            .is_clear = entry.marker.is_clear != 0};
-    }
-    const bool omits_origins = reader->at == reader->end;
-    for (uint32_t i = 0; i < requested->markers.count; i++) {
-        requested->markers.all[i].omits_origin = omits_origins;
-        requested->markers.all[i].origin = omits_origins ? ORIGIN_UNNAMED : bytes_get_u64(reader);
-    }
+    requested->markers = markers;
     /* The next scan reads the member again. */
     peer->payload_version = UINT32_MAX;
     schedule_scan(&transfers->schedule);
@@ -307,52 +307,19 @@ static bool read_markers(const struct henge_transfers *transfers, const struct h
     return is_current;
 }
 
-/* Once two members use the same store name, names are evidently not per node. From then on, stores
- * pair only by name, so that one is never mistaken for another that has not been created yet. */
-static bool find_shared_names(struct henge_transfers *transfers, const struct henge_view *view) {
-    struct map names = map_of(&transfers->memory, HENGE_MEMORY_CORE);
-    struct henge_member member;
-    struct markers markers;
-    bool has_memory = true;
-    for (size_t i = 0;
-         !transfers->roster.has_shared_names && henge_members_at(view, i, &member) == HENGE_OK;
-         i++) {
-        (void)read_markers(transfers, &member, &markers);
-        for (uint32_t k = 0; k < markers.count; k++) {
-            transfers->roster.has_shared_names |= map_find(&names, markers.all[k].name_id) != NULL;
-            has_memory &= map_set(&names, markers.all[k].name_id, 0);
-        }
-    }
-    map_deinit(&names);
-    return has_memory;
-}
-
-/* Returns the marker of the member's store that pairs with this one, or NULL. */
-static const struct marker *counterpart(const struct henge_transfers *transfers,
-                                        const struct markers *own, const struct markers *markers) {
-    const uint32_t name_id = transfers->link->name_id;
-    const struct marker *named = markers_find(markers, name_id);
-    return named != NULL || transfers->roster.has_shared_names
-               ? named
-               : markers_pair_by_order(own, name_id, markers);
-}
-
 enum henge_status roster_check_no_store(const struct henge_transfers *transfers) {
     enum henge_status status = HENGE_OK;
     const struct henge_view *view;
     struct henge_member member;
-    struct markers own = {.count = 0}, markers;
+    struct markers markers;
     henge_reader_begin(transfers->reader, &view);
-    if (henge_members_by_slot(view, henge_view_self(view), &member) == HENGE_OK) {
-        (void)read_markers(transfers, &member, &own);
-    }
     for (size_t i = 0; status != HENGE_REFUSED && henge_members_at(view, i, &member) == HENGE_OK;
          i++) {
         if (member.is_self || member.status == HENGE_LEFT) {
             continue;
         }
         const bool is_current = read_markers(transfers, &member, &markers);
-        const struct marker *marker = counterpart(transfers, &own, &markers);
+        const struct marker *marker = markers_find(&markers, transfers->link->name_id);
         if (marker != NULL && marker->origin != ORIGIN_NONE) {
             status = HENGE_REFUSED;
         } else if (!is_current) {
@@ -364,7 +331,7 @@ enum henge_status roster_check_no_store(const struct henge_transfers *transfers)
 }
 
 static bool take_members(struct henge_transfers *transfers, const struct henge_view *view,
-                         const struct markers *own, bool pairs_as_before, bool is_full) {
+                         bool is_full) {
     struct henge_member member;
     struct markers markers;
     bool lacks_member = false;
@@ -385,14 +352,14 @@ static bool take_members(struct henge_transfers *transfers, const struct henge_v
             peer->is_suspect = member.status == HENGE_SUSPECT;
             peer_table_touch(&transfers->peers, peer);
         }
-        if (peer != NULL && peer->is_up && member.status <= HENGE_SUSPECT && pairs_as_before &&
-            peer->generation == member.generation &&
+        if (peer != NULL && peer->is_up && member.status <= HENGE_SUSPECT &&
+            transfers->roster.has_read_markers && peer->generation == member.generation &&
             peer->payload_version == record->payload_version) {
             peer->scan = transfers->roster.scans;
             continue;
         }
         const bool is_current = read_markers(transfers, &member, &markers);
-        const struct marker *marker = counterpart(transfers, own, &markers);
+        const struct marker *marker = markers_find(&markers, transfers->link->name_id);
         const bool has_store = henge_member_metadata_get(&member, STORE_ARRIVED_KEY) != NULL;
         if (peer == NULL && (!has_store || member.status > HENGE_SUSPECT)) {
             continue; /* a client, or a member that was gone before this store knew it */
@@ -404,6 +371,7 @@ static bool take_members(struct henge_transfers *transfers, const struct henge_v
         /* The view may still list a generation that is older than another store has reported. */
         if (member.status <= HENGE_SUSPECT || member.generation >= peer->generation) {
             take_member(transfers, peer, &member, marker);
+            peer->has_other_names = marker == NULL && markers.count > 0;
             peer->lacks_markers = !is_current && peer->is_up;
             peer->had_store |= peer->lacks_markers;
             peer->request_ns = peer->request_wait_ns = 0;
@@ -539,7 +507,6 @@ static bool may_store_more(const struct henge_transfers *transfers) {
  * quiet peers whose records are the same: a suspicion or a death always brings a request. */
 bool roster_scan(struct henge_transfers *transfers, const struct henge_view *view) {
     struct henge_member self;
-    struct markers own;
     if (henge_members_by_slot(view, henge_view_self(view), &self) != HENGE_OK) {
         return false;
     }
@@ -547,25 +514,17 @@ bool roster_scan(struct henge_transfers *transfers, const struct henge_view *vie
         !debts_assume_the_worst(transfers)) {
         return false;
     }
-    (void)read_markers(transfers, &self, &own);
-    if (!find_shared_names(transfers, view)) {
-        return false;
-    }
-    uint64_t own_stores = transfers->roster.has_shared_names;
-    for (uint32_t i = 0; i < own.count; i++) {
-        own_stores = hash64_pair(own_stores, own.all[i].instance);
-    }
-    const bool pairs_as_before = own_stores == transfers->roster.own_stores;
-    const bool is_full = transfers->schedule.scanned_view == 0 || !pairs_as_before ||
+    const bool is_full = transfers->schedule.scanned_view == 0 ||
+                         !transfers->roster.has_read_markers ||
                          !last_scan_has_same_members(&transfers->last_scan, view);
     schedule_scan(&transfers->schedule); /* the scan after a failure is a full one */
     transfers->roster.scans += is_full;
     take_self(transfers, view, &self);
     if ((is_full && !last_scan_resize(&transfers->last_scan, &transfers->memory, view->count)) ||
-        !take_members(transfers, view, &own, pairs_as_before, is_full)) {
+        !take_members(transfers, view, is_full)) {
         return false;
     }
-    transfers->roster.own_stores = own_stores;
+    transfers->roster.has_read_markers = true;
     evaluate_peers(transfers, is_full);
     roster_publish_majority(transfers);
     schedule_scanned(&transfers->schedule, henge_view_number(view));

@@ -65,10 +65,9 @@ struct debts {
 
 /* roster.c */
 struct roster {
-    uint64_t scans;      /* counts the full ones */
-    uint64_t own_stores; /* hash of this node's stores, on which the pairing depends */
+    uint64_t scans; /* counts the full ones */
     uint32_t absences;
-    bool has_shared_names;     /* two members have had stores of the same name */
+    bool has_read_markers;     /* if not, the next scan reads those of every member */
     bool is_ring_pending;      /* see henge_view_is_ring_pending */
     bool lacks_member;         /* a member with a weight is not in the rings yet */
     bool has_tentative_tokens; /* this member is in them, but has yet to choose its tokens */
@@ -215,7 +214,7 @@ struct saving {
     bool has_failed;
     int tally;             /* ring_tally.h; -1: none */
     uint32_t rings_number; /* of the last pair that the file covers */
-    bool may_roll_back;    /* the previous release may yet be started on the file */
+    bool may_roll_back;    /* an unsupported release may yet be started on the file */
     struct state_log log;
     uint64_t logged_rings; /* identifies the pair that is in the log */
 };
@@ -224,7 +223,7 @@ struct saving {
 struct reports {
     enum henge_ring_state ring_state; /* to which state_ns applies */
     /* When each is logged next. */
-    uint64_t state_ns, blocked_ns, surplus_ns, minority_ns, checking_ns, unsettled_ns;
+    uint64_t state_ns, blocked_ns, surplus_ns, minority_ns, checking_ns, unsettled_ns, names_ns;
     uint64_t unserved_ns; /* since when handoffs of incomplete ranges have been due; 0: none is */
     /* What has been reported to the node. */
     char stalled_owners[HENGE_NAME_BYTES + 24];

@@ -89,7 +89,8 @@ static void distrust(struct henge_transfers *transfers, const struct data_file *
 }
 
 /* A first start with this release may end in a withdrawal, after which the previous release must
- * be able to start (node_files.h). NAME.generation shows when that has been ruled out. */
+ * be able to start (node_files.h). Those before 0.8.0 read no log. NAME.generation shows when a
+ * withdrawal has been ruled out. */
 static bool may_roll_back(struct henge_transfers *transfers) {
     const struct henge_config *config = transfers->env->config;
     struct generations generations;

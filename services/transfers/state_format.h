@@ -7,8 +7,8 @@
  * and last hash of each range.
  *
  *     4    "HSTO"
- *     u32  format: 1 if the origin is ORIGIN_UNNAMED, so that the releases without origins can
- *          still read their own stores; otherwise 2
+ *     u32  format: 1 if the origin is ORIGIN_UNNAMED, so that a release without origins can start
+ *          again after a refused upgrade (state_file.c); otherwise 2
  *     u64  origin (origin.h), in format 2 only
  *     u32  replicas
  *     u64  generation of this member

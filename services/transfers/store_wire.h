@@ -27,7 +27,7 @@
  *     7 GET_MARKERS  Requests a node's unlisted markers for a role. The receiver's instance is 0,
  *                and the only entry is zero.
  *     8 MARKERS  The reply, from a store of that role. After the entries comes the u64 origin of
- *                each, unless the sender's release has none.
+ *                each.
  *
  * The remaining kinds pass only between stores with has_quorum_writes (disk.h).
  *

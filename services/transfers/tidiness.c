@@ -40,7 +40,6 @@ struct survey {
     bool has_objection;
     bool has_outstanding;
     bool has_debts, has_hidden_debts; /* the latter: to an owner that looks tidy */
-    bool has_old_reader;
     uint64_t excused_ns; /* until when sources excuse all fetches; TIME_NEVER: there is none */
 };
 
@@ -81,7 +80,6 @@ static struct survey survey_of(struct henge_transfers *transfers) {
         survey.has_outstanding |= peer_is_outstanding(peer) && !MUTANT(SETTLED_IGNORES_HOLDERS);
         survey.has_debts |= is_owed;
         survey.has_hidden_debts |= is_owed && peer->marker.is_tidy;
-        survey.has_old_reader |= peer->is_up && peer->marker.omits_origin;
     }
     transfers->tidiness.excuses_ns = transfers->now_ns + grace_ns(transfers);
     for (uint32_t i = 0; i < transfers->fetches_max; i++) {
@@ -147,8 +145,8 @@ static struct causes find_causes(struct henge_transfers *transfers, const struct
     const bool is_fetching = survey->excused_ns != TIME_NEVER;
     const bool is_paused = survey->has_objection;
     tidiness->next_ns = TIME_NEVER;
-    /* Silence is safe only if every reader notices a stall in time. Version 0.7.0 never does. */
-    if (survey->has_old_reader || (KEEP_NS >> transfers->roster.haste) / 2 < STALL_NOTICED_NS) {
+    /* Silence is safe only if every reader notices a stall in time. */
+    if ((KEEP_NS >> transfers->roster.haste) / 2 < STALL_NOTICED_NS) {
         return (struct causes){is_fetching, survey->has_debts, survey->has_outstanding};
     }
     struct causes causes;

@@ -98,8 +98,6 @@ static void put(struct bytes_writer *writer, const struct comparison *comparison
     }
     if ((flags & COMPARE_HAS_DEAD_OWNERS) != 0) {
         bytes_put_u64(writer, dead_owners_digest(state));
-        bytes_put_u64(writer, UINT64_MAX); /* two reserved fields, which 0.7.0 requires */
-        bytes_put_u64(writer, UINT64_MAX);
     }
 }
 

@@ -202,7 +202,6 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
         serve_received(shard, sender, &request, event->id);
         break;
     case REQUEST_FORWARD:
-    case REQUEST_FORWARD_EXTENDED:
         forward_receive(
             shard, &request,
             (struct respondent){.id = event->id, .deadline_ns = deadline_of(shard, &request)});

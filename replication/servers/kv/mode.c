@@ -21,7 +21,7 @@
     "give the size of the cluster after the port, as in 'henge-kv 6379 3'. If the cluster has run " \
     "without that argument, it has one copy of each key, so give 1"
 
-enum { PATH_BYTES = HENGE_PATH_BYTES + 32, MARKER_FIELDS_BEFORE_COPIES = 5 };
+enum { PATH_BYTES = HENGE_PATH_BYTES + 32 };
 
 static const char *path_of(const char *data_dir, size_t copies, char path[PATH_BYTES]) {
     snprintf(path, PATH_BYTES, "%s/copies-%zu", data_dir, copies);
@@ -122,16 +122,9 @@ static void describe_disagreement(const struct cluster *cluster, const char *pee
     }
 }
 
-/* Returns 0 if the member is not in gossip mode. One of 0.7.0 shows its number only in the marker
- * of its transfers, as the sixth field (membership/state/store_marker.h). */
+/* Returns 0 if the member is not in gossip mode. */
 static size_t copies_of(const struct henge_member *member) {
     const char *text = henge_member_metadata_get(member, COPIES_KEY);
-    if (text == NULL) {
-        text = henge_member_metadata_get(member, "henge.store.00");
-        for (int skipped = 0; text != NULL && skipped < MARKER_FIELDS_BEFORE_COPIES; skipped++) {
-            text = strchr(text + (skipped > 0), ' ');
-        }
-    }
     return text != NULL ? strtoul(text, NULL, 16) : 0;
 }
 

@@ -441,7 +441,6 @@ Test(detector, random_bodies_after_valid_heads_do_no_harm) {
             body[i] = random_below(&random, 3) == 0 ? (uint8_t)random_u64(&random) : 0;
         }
         message.was_paused = round % 3 == 0; /* a random byte is no valid bool */
-        message.may_be_short = round % 2 == 0;
         if (random_below(&random, 2) == 0 && message.header.type == MESSAGE_PING_REQ) {
             message = world_request(1, 2, (uint32_t)random_u64(&random), message.remaining_us);
         }

@@ -85,7 +85,7 @@ Test(probe_wire, a_ping_has_the_documented_bytes) {
     static const uint8_t expected[] = {
         32,   0,    0x18, 0x17, 0x16, 0x15, 0x14, 0x13, 0x12, 0x11, 0x28, 0x27, 0x26, 0x25, 0x24,
         0x23, 0x22, 0x21, 0x34, 0x33, 0x32, 0x31, 0x48, 0x47, 0x46, 0x45, 0x44, 0x43, 0x42, 0x41,
-        0x58, 0x57, 0x56, 0x55, 0x54, 0x53, 0x52, 0x51, 2,    0x64, 0x63, 0x62, 0x61, 0x74, 0x73,
+        0x58, 0x57, 0x56, 0x55, 0x54, 0x53, 0x52, 0x51, 10,   0x64, 0x63, 0x62, 0x61, 0x74, 0x73,
         0x72, 0x71, 0x88, 0x87, 0x86, 0x85, 0x84, 0x83, 0x82, 0x81, 0x94, 0x93, 0x92, 0x91};
     uint8_t bytes[PROBE_WIRE_BYTES_MAX];
     cr_assert_eq(encode(bytes, sizeof(bytes), &message), sizeof(expected));
@@ -104,23 +104,26 @@ Test(probe_wire, a_short_ack_says_as_much_as_the_long_one) {
     struct random random = random_of_seed(13);
     for (int round = 0; round < 200; round++) {
         struct probe_message ack = random_message(&random, MESSAGE_ACK);
-        uint8_t whole[PROBE_WIRE_BYTES_MAX], bytes[PROBE_WIRE_BYTES_MAX];
+        uint8_t bytes[PROBE_WIRE_BYTES_MAX];
         ack.name_hash = ack.header.source_name_hash;
         ack.generation = ack.header.source_generation;
         ack.was_paused = round % 2 == 0;
         ack.checksums = (uint8_t)round;
-        cr_assert_eq(encode(whole, sizeof(whole), &ack), 59, "unless the PING allows it");
-        ack.may_be_short = true;
         const size_t size = encode(bytes, sizeof(bytes), &ack);
         cr_assert_eq(size, ack.held.flags != 0 ? 43 : 39);
+        struct probe_message read;
         for (size_t cut = 0; cut < size; cut++) {
             struct bytes_reader reader = bytes_reader_of(bytes, cut);
-            cr_assert_eq(probe_wire_get(&reader, &ack), PROBE_WIRE_MALFORMED);
+            cr_assert_eq(probe_wire_get(&reader, &read), PROBE_WIRE_MALFORMED);
         }
-        ack = decode(bytes, size);
-        ack.may_be_short = false;
-        cr_assert_eq(encode(bytes, sizeof(bytes), &ack), 59);
-        cr_assert_arr_eq(bytes, whole, 59);
+        read = decode(bytes, size);
+        /* Forwarding makes both of them long. */
+        uint8_t expected[PROBE_WIRE_BYTES_MAX];
+        ack.header.source_name_hash++;
+        read.header.source_name_hash++;
+        cr_assert_eq(encode(expected, sizeof(expected), &ack), 59);
+        cr_assert_eq(encode(bytes, sizeof(bytes), &read), 59);
+        cr_assert_arr_eq(bytes, expected, 59);
     }
 }
 
@@ -128,17 +131,7 @@ Test(probe_wire, a_forwarded_ack_names_its_target) {
     struct random random = random_of_seed(14);
     struct probe_message ack = random_message(&random, MESSAGE_ACK);
     uint8_t bytes[PROBE_WIRE_BYTES_MAX];
-    ack.may_be_short = true;
     cr_assert_eq(decode(bytes, encode(bytes, sizeof(bytes), &ack)).name_hash, ack.name_hash);
-}
-
-Test(probe_wire, a_ping_says_whether_its_ack_may_be_short) {
-    struct random random = random_of_seed(15);
-    struct probe_message ping = random_message(&random, MESSAGE_PING);
-    uint8_t bytes[PROBE_WIRE_BYTES_MAX];
-    cr_assert_not(decode(bytes, encode(bytes, sizeof(bytes), &ping)).may_be_short);
-    ping.may_be_short = true;
-    cr_assert(decode(bytes, encode(bytes, sizeof(bytes), &ping)).may_be_short);
 }
 
 Test(probe_wire, versions_beyond_the_limit_and_unknown_types_are_refused) {

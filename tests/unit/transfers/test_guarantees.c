@@ -250,8 +250,18 @@ Test(guarantees, a_damaged_state_file_is_set_aside_and_everything_is_handed_off)
     }
 }
 
+static void note_other_names(void *is_logged, enum henge_log_level, const char *line) {
+    *(bool *)is_logged |= strstr(line, "their transfers have other names: h2. Use") != nullptr;
+}
+
 Test(guarantees, a_store_is_not_mistaken_for_one_that_has_not_been_created_yet) {
+    static bool is_logged;
+    static const struct henge_log log = {.size_bytes = sizeof(log),
+                                         .context = &is_logged,
+                                         .level = HENGE_LOG_WARN,
+                                         .write = note_other_names};
     stores_begin(1);
+    hosts[0].log = &log;
     stores_start_all(2);
     hosts[2].config.ring_await_data = 0;
     cr_assert_eq(host_start(2), HENGE_OK);
@@ -259,17 +269,7 @@ Test(guarantees, a_store_is_not_mistaken_for_one_that_has_not_been_created_yet) 
     stores_open(2, 0, "index");
     stores_run(20000);
     cr_expect_eq(stores[0][0].deletes + stores[1][0].deletes, 0);
-}
-
-Test(guarantees, stores_may_be_named_after_their_nodes) {
-    stores_begin(1);
-    for (int host = 0; host < 3; host++) {
-        cr_assert_eq(host_start(host), HENGE_OK);
-        cr_assert(host == 0 || host_join(host, 0, HOSTS_WAIT_MS) == HENGE_OK);
-        stores_open(host, 0, hosts[host].config.name);
-    }
-    stores_settle();
-    cr_expect_gt(stores[0][0].deletes, 0);
+    cr_expect(is_logged);
 }
 
 Test(guarantees, an_aborted_join_leaves_no_holder_behind) {

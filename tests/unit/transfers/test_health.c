@@ -132,7 +132,6 @@ Test(marker, shortest_and_longest_markers_are_read) {
     struct marker longest;
     memset(&longest, UINT8_MAX, sizeof(longest));
     longest.is_clear = longest.is_covered = longest.is_restored = longest.is_tidy = true;
-    longest.omits_origin = false;
     longest.replicas = 8;
     longest.percent = 100;
     longest.standing = STANDING_TRUSTED;
@@ -141,13 +140,13 @@ Test(marker, shortest_and_longest_markers_are_read) {
     char text[STORE_MARKER_BYTES];
     cr_assert(marker_read("0 0 1 0000abcd 0", &read));
     cr_expect(read.digest == 0xabcd && read.replicas == 0);
-    cr_expect(read.omits_origin && read.origin == ORIGIN_UNNAMED);
+    cr_expect_eq(read.origin, ORIGIN_UNNAMED);
     cr_expect(marker_read("0 0 1 0000abcd 0 9 64", &read) && read.replicas == 0);
     cr_expect_not(marker_read("0 0 1 0000abcd", &read));
     marker_write(&longest, text);
     cr_assert(marker_read(text, &read));
     cr_expect(read.replicas == 8 && read.percent == 100 && read.blocker == UINT32_MAX);
-    cr_expect(read.origin == UINT64_MAX && !read.omits_origin);
+    cr_expect_eq(read.origin, UINT64_MAX);
     cr_expect_eq(read.missing, MARKER_NO_MAJORITY);
     cr_expect(read.disk == UINT64_MAX && read.standing == STANDING_TRUSTED &&
               read.checks == UINT8_MAX && read.haste == MARKER_HASTE_MAX);

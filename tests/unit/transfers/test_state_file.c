@@ -102,6 +102,16 @@ Test(state_file, no_log_is_written_while_an_upgrade_can_still_be_refused) {
     cr_expect_eq(format_of(LAST), STATE_FORMAT_LOG);
 }
 
+/* 0.7.0 has to read it after a refused upgrade. */
+Test(state_file, a_store_without_an_identity_keeps_the_first_format) {
+    form(1);
+    stores[0][0].transfers->creation.origin = ORIGIN_UNNAMED;
+    schedule_save(&stores[0][0].transfers->schedule);
+    run(SECOND);
+    stores_stop(0);
+    cr_expect_eq(format_of(0), 1);
+}
+
 /* The vectors are h0's log in a store of five, and the image that it left when it stopped. */
 Test(state_file, the_stored_log_has_the_stored_image) {
     struct memory memory;

@@ -45,11 +45,7 @@ enum {
 /* Returns false if the record is not a result. */
 static bool result_of(struct henge_record *record, struct terms *terms,
                       struct henge_result *result_out) {
-    /* 0.7.0 also sends 3 and 4 for a full disk, and 5 to 7 for the lowest codes of an update. */
-    static const enum henge_outcome outcomes[] = {
-        HENGE_DONE,     HENGE_NOT_EXECUTED, HENGE_IN_DOUBT, HENGE_NOT_EXECUTED,
-        HENGE_IN_DOUBT, HENGE_DONE,         HENGE_DONE,     HENGE_DONE};
-    if (record->version.high >= sizeof(outcomes) / sizeof(outcomes[0])) {
+    if (record->version.high > HENGE_IN_DOUBT) {
         return false;
     }
     if ((record->version.low & FLAG_HAS_INFO) != 0 &&
@@ -58,7 +54,7 @@ static bool result_of(struct henge_record *record, struct terms *terms,
     }
     record->is_deleted |= (record->version.low & FLAG_NO_VALUE) != 0;
     const uint8_t status = (uint8_t)(record->version.low >> STATUS_SHIFT);
-    const enum henge_outcome outcome = outcomes[record->version.high];
+    const enum henge_outcome outcome = (enum henge_outcome)record->version.high;
     if (outcome != HENGE_DONE) {
         /* A later release may know more causes. */
         const bool is_known = status != HENGE_OK && status < HENGE_STATUS_COUNT;

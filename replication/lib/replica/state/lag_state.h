@@ -67,7 +67,7 @@ static inline void lag_note_answer(struct link_times *times, enum request_kind k
                                    const struct answer *answer, uint64_t sent_ns, uint64_t now_ns) {
     const bool is_lost = answer->status == ANSWER_NONE && answer->is_in_doubt;
     const uint64_t took_ns = is_lost ? TIME_NEVER : now_ns - sent_ns;
-    if (kind == REQUEST_FORWARD || kind == REQUEST_FORWARD_EXTENDED) {
+    if (kind == REQUEST_FORWARD) {
         times->forward_ns = max_of(times->forward_ns, took_ns);
         return;
     }

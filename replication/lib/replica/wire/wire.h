@@ -31,12 +31,11 @@ enum request_kind {
     REQUEST_LEASE = 14,  /* see lease.c */
     REQUEST_RELAY,       /* an envelope that names the target, and the body of another request */
     REQUEST_RELAYED,     /* the same, but it names the original sender */
-    REQUEST_FORWARD_EXTENDED, /* the same as FORWARD; 0.7.0 sends both */
-    REQUEST_CHECK,   /* fenced; a record without a value, which is compared with the durable one */
-    REQUEST_SETTLED, /* records without values, whose versions are settled */
-    REQUEST_REPORT,  /* the same, for entries that an owner still has in its list */
-    REQUEST_LIST,    /* see collect.c */
-    REQUEST_SERIAL,  /* the token is the serial, and the flags are the index of its shard */
+    REQUEST_CHECK = 18,  /* fenced; a record without a value, to compare with the durable one */
+    REQUEST_SETTLED,     /* records without values, whose versions are settled */
+    REQUEST_REPORT,      /* the same, for entries that an owner still has in its list */
+    REQUEST_LIST,        /* see collect.c */
+    REQUEST_SERIAL,      /* the token is the serial, and the flags are the index of its shard */
     REQUEST_COMPARE_SLICE, /* a COMPARE that may begin and end within a hash */
     REQUEST_SURVEY,        /* fenced; see survey.h */
     REQUEST_WITNESS,       /* see witness.c */
@@ -46,7 +45,8 @@ enum request_kind {
 static inline bool request_is_known(uint32_t kind) {
     return (kind >= REQUEST_READ && kind <= REQUEST_FORWARD) ||
            (kind >= REQUEST_COMPARE && kind <= REQUEST_HANDOVER) ||
-           (kind >= REQUEST_LEASE && kind <= REQUEST_RECEIPT);
+           (kind >= REQUEST_LEASE && kind <= REQUEST_RELAYED) ||
+           (kind >= REQUEST_CHECK && kind <= REQUEST_RECEIPT);
 }
 
 enum request_flag {
@@ -63,7 +63,7 @@ static inline uint32_t forget_flags(uint64_t token, uint64_t epoch) {
 
 static inline bool request_serves_clients(uint32_t kind) {
     return kind == REQUEST_READ || kind == REQUEST_WRITE || kind == REQUEST_FORWARD ||
-           kind == REQUEST_FORWARD_EXTENDED || kind == REQUEST_BARRIER;
+           kind == REQUEST_BARRIER;
 }
 
 struct request {

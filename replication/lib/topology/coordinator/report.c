@@ -7,8 +7,7 @@
  *     0       it has a topology store
  *     1       it may propose
  *     2       its gossip-mode transfers are moving data, or its replica is scanning its storage
- *     3       the same as bit 0; without it, 0.7.0 ignores henge.faults
- *     4       always set; without it, 0.7.0 refuses to rebalance
+ *     3, 4    ignored; 0.8.0 sets them
  *     5..7    the limit that keeps the record from growing
  *     8       it stores no data
  *     9       its disk is new to the topology, but may have old records
@@ -22,9 +21,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { FLAG_HAS_STORE = 1, FLAG_MAY_PROPOSE = 2, FLAG_IS_MOVING = 4, FLAG_READS_FAULTS = 8 };
+enum { FLAG_HAS_STORE = 1, FLAG_MAY_PROPOSE = 2, FLAG_IS_MOVING = 4 };
 enum { FLAG_HAS_NO_DATA = 1 << 8, FLAG_HAS_OLD_RECORDS = 1 << 9, FLAG_LACKS_SPACE = 1 << 10 };
-enum { FLAG_EVENS_ZONES = 1 << 4, FLAG_KNOWS_STEPS = 1 << 11, FLAG_IS_BLANK = 1 << 16 };
+enum { FLAG_KNOWS_STEPS = 1 << 11, FLAG_IS_BLANK = 1 << 16 };
 enum { EXCEEDED_SHIFT = 5, EXCEEDED_MASK = 7 }; /* of the flags */
 enum { REPLICAS_SHIFT = 12, REPLICAS_MASK = 15 };
 enum { DIGITS_MAX = 16, PROGRESS_MAX = 100 };
@@ -70,11 +69,10 @@ static uint64_t part_read(char mark, const char *text) {
 void topology_report_write(const struct topology_report *report,
                            char text_out[TOPOLOGY_REPORT_BYTES]) {
     const unsigned flags =
-        (report->has_store ? FLAG_HAS_STORE | FLAG_READS_FAULTS : 0u) |
-        (report->may_propose ? FLAG_MAY_PROPOSE : 0u) | (report->is_moving ? FLAG_IS_MOVING : 0u) |
-        (unsigned)report->exceeded << EXCEEDED_SHIFT |
+        (report->has_store ? FLAG_HAS_STORE : 0u) | (report->may_propose ? FLAG_MAY_PROPOSE : 0u) |
+        (report->is_moving ? FLAG_IS_MOVING : 0u) | (unsigned)report->exceeded << EXCEEDED_SHIFT |
         (report->has_no_data ? FLAG_HAS_NO_DATA : 0u) |
-        (report->has_old_records ? FLAG_HAS_OLD_RECORDS : 0u) | FLAG_EVENS_ZONES |
+        (report->has_old_records ? FLAG_HAS_OLD_RECORDS : 0u) |
         (report->lacks_space ? FLAG_LACKS_SPACE : 0u) |
         (report->knows_steps ? FLAG_KNOWS_STEPS : 0u) | (report->is_blank ? FLAG_IS_BLANK : 0u) |
         (unsigned)report->replicas << REPLICAS_SHIFT;

@@ -46,7 +46,7 @@ Test(report, byte_counts_leave_the_other_parts_intact) {
     char text[TOPOLOGY_REPORT_BYTES];
     struct topology_report report;
     topology_report_write(&full, text);
-    cr_expect_str_eq(text, "0 1 2 0 0 0 0 10 0 +7 =a,b,c *abc ~def");
+    cr_expect_str_eq(text, "0 1 2 0 0 0 0 0 0 +7 =a,b,c *abc ~def");
     cr_assert(topology_report_read(text, &report));
     cr_expect(report.gained_bytes == 0xabc && report.recovered_bytes == 0xdef);
     cr_expect(report.synced_epoch == 7 && report.limits[LIMIT_MEMBERS] == 12);

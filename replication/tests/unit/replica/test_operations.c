@@ -223,7 +223,7 @@ Test(operations, an_unknown_kind_fails_without_affecting_its_batch) {
     cr_expect_eq(updates, 0);
 }
 
-/* 0.7.0 sends such requests to a member whose metadata has yet to arrive. */
+/* A later release may send a kind of request that its receiver does not know. */
 Test(operations, a_fetch_that_is_rejected_as_unknown_is_retried) {
     form_cluster();
     replicas_close(&replicas.members[other]);
