@@ -28,7 +28,8 @@ C_ERRORS = ["-Werror=implicit-function-declaration", "-Werror=incompatible-point
             "-Werror=int-conversion"]
 COMPILERS = {".c": ["cc", "-std=gnu11", "-D_GNU_SOURCE", *C_ERRORS], ".cpp": ["g++", "-std=c++17"]}
 LIBRARIES = ["-Wl,--as-needed", "-lhenge-admin", "-lhenge-stores", "-lhenge", "-llmdb", "-pthread"]
-PROGRAM_FOLDERS = ("examples/", "servers/", "tools/henge/", "tools/henged/", "tools/daemon/")
+PROGRAM_FOLDERS = ("examples/", "tools/henge/", "tools/henged/", "tools/daemon/",
+                   "replication/examples/", "replication/servers/", "replication/tools/henge/")
 
 
 def run(*command, **options):
@@ -49,7 +50,7 @@ def run_until_reported(program):
 
 def run_example(name, program):
     if name == "replica.c":
-        run(sys.executable, SOURCE / "tests/integration/replica_example.py", program)
+        run(sys.executable, SOURCE / "replication/tests/integration/replica_example.py", program)
     elif name == "prefork.c":
         run(sys.executable, SOURCE / "tests/integration/prefork_example.py", program)
     elif name == "replica.cpp":
@@ -61,7 +62,8 @@ def run_example(name, program):
 
 
 def check_examples(headers, libraries):
-    examples = sorted(path for path in (SOURCE / "examples").iterdir() if path.suffix in COMPILERS)
+    examples = [path for folder in ("examples", "replication/examples")
+                for path in sorted((SOURCE / folder).iterdir()) if path.suffix in COMPILERS]
     assert examples
     for source in [*examples, TOP / "tests/compat/inline_lookups.c"]:
         with tempfile.TemporaryDirectory(prefix="henge-compat.") as scratch:

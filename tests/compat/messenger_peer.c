@@ -1,6 +1,5 @@
 /* tests/compat/messenger_peer.c - one side of tests/compat/messengers.sh. It is compiled against
- * the released headers and runs with the libhenge.so of either version. With CURRENT_HEADERS, the
- * client also uses what the release lacks.
+ * the released headers and runs with the libhenge.so of either version.
  *
  *     messenger_peer           serves, and prints its address
  *     messenger_peer ADDRESS   joins that server and checks it; exit code 0: all is well */
@@ -158,8 +157,7 @@ static void check_refusal(void) {
     henge_messenger_destroy(other);
 }
 
-#ifdef CURRENT_HEADERS
-static void check_new_targets(void) {
+static void check_targets(void) {
     const struct henge_messenger_options options = {
         .size_bytes = sizeof(options), .service = 7, .is_client = true};
     struct henge_message message = message_of(ECHO, 1);
@@ -181,7 +179,6 @@ static void check_new_targets(void) {
     check(event.status == HENGE_OK && event.slot == message.slot, "the live owner answers");
     henge_messenger_destroy(other);
 }
-#endif
 
 /* Pings keep a connection open while a request is unanswered. */
 static void check_idle_connection(void) {
@@ -230,9 +227,7 @@ int main(int argc, char **argv) {
         check_requests();
         check_messages();
         check_refusal();
-#ifdef CURRENT_HEADERS
-        check_new_targets();
-#endif
+        check_targets();
         check_idle_connection();
         check_redirect();
         henge_messenger_destroy(messenger);

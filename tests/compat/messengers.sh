@@ -13,17 +13,15 @@ trap '[ -z "$server" ] || kill "$server"; rm -rf "$scratch"' EXIT
 
 cc -std=c11 -D_GNU_SOURCE -I "$released/source/include" "$top/tests/compat/messenger_peer.c" \
     -o "$scratch/peer" -L "$released/build" -lhenge
-cc -std=c11 -D_GNU_SOURCE -DCURRENT_HEADERS -I "$top/include" "$top/tests/compat/messenger_peer.c" \
-    -o "$scratch/current_peer" -L "$build" -lhenge
 mkfifo "$scratch/address"
 
-# pair SERVER-LIBRARY-DIRECTORY CLIENT-LIBRARY-DIRECTORY [CLIENT-PROGRAM]
+# pair SERVER-LIBRARY-DIRECTORY CLIENT-LIBRARY-DIRECTORY
 pair() {
     local address
     LD_LIBRARY_PATH=$1 "$scratch/peer" >"$scratch/address" &
     server=$!
     read -r address <"$scratch/address"
-    LD_LIBRARY_PATH=$2 "$scratch/${3:-peer}" "$address"
+    LD_LIBRARY_PATH=$2 "$scratch/peer" "$address"
     kill "$server"
     wait "$server" || true
     server=
@@ -31,7 +29,5 @@ pair() {
 
 pair "$released/build" "$build"
 echo "passed: released server, current client"
-pair "$released/build" "$build" current_peer
-echo "passed: released server, current client with the current headers"
 pair "$build" "$released/build"
 echo "passed: current server, released client"

@@ -26,15 +26,12 @@ fail() {
     echo "FAILED: $1"
     failures=$((failures + 1))
 }
-# These have an upgrade step in the changelog.
-REMOVED='^(henge_condition_at|henge_ring_member_of|henge_jemalloc_create|henge_oldest_section_ms)\b'
-REMOVED+='|^HENGE_(TOPOLOGY_(CHANGED|GAINED|LOST)|MESSAGE_ROOM) '
 # missing WHAT BEFORE NOW: each line of the file BEFORE that the file NOW lacks is a failure.
 missing() {
     local line
     while IFS= read -r line; do
         fail "$1: $line"
-    done < <(comm -23 <(sort -u "$2") <(sort -u "$3") | grep -vE "$REMOVED")
+    done < <(comm -23 <(sort -u "$2") <(sort -u "$3"))
 }
 
 # --- library ---
@@ -99,13 +96,11 @@ limits() {
     LD_LIBRARY_PATH=$old_build "$scratch/limits" "$1" "$2" >"$scratch/metrics.old" ||
         fail "the release does not have the limits $1 and $2"
     "$scratch/limits" "$1" "$2" >"$scratch/metrics.new" || fail "a limit is tighter"
-    # Inactive conditions give way in a smaller buffer.
-    [ "$1" -ge 65536 ] || sed -i '/^henge_condition{/d' "$scratch/metrics.old"
     missing "$1 bytes no longer hold a metric" "$scratch/metrics.old" "$scratch/metrics.new"
 }
 
 export LD_LIBRARY_PATH=$build
-for kib in 32 36 64; do limits $((kib * 1024)) 993; done
+limits $((64 * 1024)) 993
 unset LD_LIBRARY_PATH
 
 # --- state ---

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """quorum_upgrade.py BUILD COMMIT: a store of that release's examples/quorum is upgraded member by
-member under load. On the way, a server joins and a disk is lost. The store needs no `henge init`,
-and no read misses an acknowledged write or returns a deleted key."""
+member under load. On the way, a server joins and a disk is lost. Only the join moves keys, and no
+read misses an acknowledged write or returns a deleted key."""
+import json
 import os
 import shutil
 import signal
@@ -13,6 +14,7 @@ sys.path[:0] = [str(TOP), str(TOP / "tests/integration/quorum")]
 from clients import Client, Clients  # noqa: E402
 from tests.harness.namespaces import enter_bridged_network  # noqa: E402
 from tests.harness.process import logs_on_failure  # noqa: E402
+from tests.harness.waiting import until  # noqa: E402
 from members import Member, settle  # noqa: E402
 from release import build_release  # noqa: E402
 
@@ -44,19 +46,29 @@ def restart_all(members, _):
         member.start()
 
 
+def ring_of(members):
+    rings = {json.loads(member.command("ring", "--json"))["ring_fingerprint"] for member in members}
+    assert len(rings) == 1, rings
+    return rings.pop()
+
+
 def main():
     members = [Member(OLD) for _ in range(4)]
     clients = Clients(400, lambda: [member.host for member in members])
     for member in members:
         member.start()
+    until(lambda: members[0].henge("wait", "--alive", len(members), "--timeout", 10).returncode)
+    members[0].command("init")
     settle(members)
     clients.each(Client.fill)
     first, second, third, fourth = members
     for step, argument in ((upgrade, first), (join, NEW), (upgrade, second), (lose_disk, first),
                            (upgrade, third), (upgrade, fourth), (restart_all, None)):
+        before = ring_of(members)
         with clients.load(step.__name__):
             step(members, argument)
             settle(members)
+        assert (ring_of(members) == before) == (step is not join), step.__name__
     assert "already exists" in members[-1].henge("init").stderr
     assert not any("began separately" in member.log() for member in members)
 

@@ -60,6 +60,9 @@ static void paths_add(struct paths *paths, const char *path, const json_t *value
     json_t *child;
     size_t index;
     json_object_foreach((json_t *)(uintptr_t)value, key, child) {
+        if (strstr(key, "supports_") == key) {
+            continue; /* undocumented, and addressed to the command of an unsupported release */
+        }
         cr_assert_lt(snprintf(below, sizeof(below), "%s.%s", path, key), PATH_BYTES);
         paths_add(paths, below, child);
     }

@@ -36,7 +36,7 @@ struct machine {
 static struct fleet {
     void *released;
     unsigned upgraded, stalled;
-    bool has_stores;
+    bool has_stores, is_initialized;
     uint64_t now_ns, random_seed;
     struct simnet *network;
     struct machine machines[HOSTS_MAX];
@@ -246,6 +246,10 @@ static void open_store(int host) {
     cr_assert_eq(CALL(host, transfers_create)(machine->node, &options, &machine->transfers),
                  HENGE_OK);
     machine->has_disk = true;
+    if (!fleet.is_initialized) {
+        cr_assert_eq(CALL(host, transfers_initialize)(machine->transfers), HENGE_OK);
+        fleet.is_initialized = true;
+    }
 }
 
 void fleet_start(unsigned set, int seed) {

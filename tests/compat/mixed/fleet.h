@@ -15,7 +15,7 @@ void fleet_begin(unsigned upgraded, uint64_t seed);
 void fleet_end(void);
 /* Sets an option for every later start. The strings must stay valid. */
 void fleet_set(const char *key, const char *value);
-/* Every host that starts later runs a quorum store without data. */
+/* Every host that starts later runs a quorum store without data, which the first initializes. */
 void fleet_use_stores(void);
 /* The fetches of exactly these hosts do not arrive. Those that have begun never do. */
 void fleet_stall_fetches(unsigned set);

@@ -20,16 +20,14 @@ void library_load(struct library *library, const char *path) {
     LIBRARY_FUNCTIONS(FIND)
 }
 
-/* The count is not public. The two fields after it show where this release keeps it: at the offset
- * of 0.7.0, or at this version's. */
+/* The count is not public. The two fields after it show whether the release keeps it in the same
+ * place. */
 uint32_t library_absences(const struct library *library, const struct henge_view *view) {
-    static const size_t offsets[] = {508, offsetof(struct henge_view, absences)};
-    for (size_t i = 0; i < sizeof(offsets) / sizeof(offsets[0]); i++) {
-        uint32_t fields[3];
-        memcpy(fields, (const char *)view + offsets[i], sizeof(fields));
-        if (fields[1] == library->members_count(view) && fields[2] == library->view_self(view)) {
-            return fields[0];
-        }
+    uint32_t fields[3];
+    memcpy(fields, (const char *)view + offsetof(struct henge_view, absences), sizeof(fields));
+    if (fields[1] != library->members_count(view) || fields[2] != library->view_self(view)) {
+        errx(2, "%s has another struct henge_view; add its layout to library_absences",
+             library->path);
     }
-    errx(2, "%s has another struct henge_view; add its layout to library_absences", library->path);
+    return fields[0];
 }

@@ -51,7 +51,7 @@ static void lose_joiner_and_owner(unsigned upgraded, uint64_t seed) {
 }
 
 static void run_with(unsigned upgraded, uint64_t seed) {
-    lose_joiner_and_owner(upgraded | dropped, seed);
+    lose_joiner_and_owner(upgraded, seed);
     fleet_expect_missing(remaining, 0);
 
     /* Three of the original six are a majority now, and the two that return bring no votes. */
@@ -72,15 +72,15 @@ static void run_with(unsigned upgraded, uint64_t seed) {
 }
 
 Test(mixed_stores, a_dead_joiner_a_retirement_and_a_partition) {
-    run_with(HOST(0), 1);
-    run_with(HOST(1) | HOST(3), 2);
+    run_with(HOST(0) | dropped, 1);
+    run_with(HOST(1) | HOST(3) | HOST(JOINER), 2);
     run_with(HOSTS(0, 2), 3);
 }
 
-/* If both lost their votes, one could take itself for the successor of the other. */
+/* Both have lost their votes, so one could take itself for the successor of the other. */
 Test(mixed_stores, former_servers_of_the_older_release_form_no_second_majority) {
     lose_joiner_and_owner(HOSTS(0, 1), 4);
-    fleet_expect_missing(remaining, dropped);
+    fleet_expect_missing(remaining, 0);
     fleet_move(dropped, 1);
     fleet_start(HOST(RETIRED), JOINER);
     fleet_start(HOST(JOINER), RETIRED);
@@ -109,8 +109,8 @@ Test(mixed_stores, both_releases_pause_and_resume_the_collection_of_tombstones) 
     form_and_upgrade(all, upgraded, 5);
     fleet_run(2 * MINUTE);
     cr_assert_eq(fleet_with_settled_range(), all);
-    cr_expect_eq(restart_and_stall(1) & ~(HOST(0) | HOST(2)), 0);
+    cr_expect_eq(restart_and_stall(1), all & ~HOST(1));
     cr_expect_eq(fleet_with_settled_range(), all);
-    cr_expect_eq(restart_and_stall(4), 0);
+    cr_expect_eq(restart_and_stall(4), all & ~HOST(4));
     cr_expect_eq(fleet_with_settled_range(), all);
 }

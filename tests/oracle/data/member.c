@@ -108,11 +108,6 @@ static void configure(const struct member *member, struct henge_config *config) 
     config->ring_rejoin_hold_ms = 1000;
     config->weight = member->weight;
     config->topology_lease_ms = member->lease_ms;
-    if (member->is_older) { /* it rejects fields that it does not know, unless they are 0 */
-        const size_t known = offsetof(struct henge_config, ring_forget_dead_ms) + sizeof(uint32_t);
-        memset((char *)config + known, 0, sizeof(*config) - known);
-        config->ring_token_choices = 1; /* its default, since it rejects 0 */
-    }
     config->vnodes = parameters->vnodes + (member->misconfigured_until_ms > world.now_ms);
     config->ring_salt[0] = member->has_other_salt;
     config->dead_shown_s = parameters->dead_shown_s;

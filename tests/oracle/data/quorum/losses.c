@@ -36,8 +36,8 @@ void losses_begin_round(void) {
         snapshot.files = data_dir_save(member_data_dir(world.directory, member->index).chars);
         memcpy(snapshot.disk, member->disk, sizeof(member->disk));
         memcpy(snapshot.tombstones, member->tombstones, sizeof(member->tombstones));
-        snapshot.is_detectable = world.parameters.declarers == DECLARERS_ALL &&
-                                 !older_is_loaded() && draw_chance(DICE_SCHEDULE, 40);
+        snapshot.is_detectable =
+            world.parameters.declarers == DECLARERS_ALL && draw_chance(DICE_SCHEDULE, 40);
         world_run(snapshot.is_detectable ? DETECTABLE_AGE_MS : 0);
     }
 }
@@ -151,8 +151,7 @@ static bool give_up(struct member *member, const char *fault) {
     }
     member->is_retired = member->should_drain = member->has_old_disk = true;
     member_add(world.stores_used, 0);
-    if (world.parameters.declarers == DECLARERS_ALL && !older_is_loaded() &&
-        draw_chance(DICE_SCHEDULE, 25)) {
+    if (world.parameters.declarers == DECLARERS_ALL && draw_chance(DICE_SCHEDULE, 25)) {
         misplace_data(&world.members[world.stores_used - 1]);
     }
     return true;
@@ -209,7 +208,7 @@ static void boot_renamed_disk(struct member *old) {
         old++;
     }
     if (old == world.members + world.stores_used || world.stores_used == STORES_MAX ||
-        set_count(world_roster()) == STORES_AT_ONCE_MAX || older_is_loaded()) {
+        set_count(world_roster()) == STORES_AT_ONCE_MAX) {
         return;
     }
     struct member *member = &world.members[world.stores_used];

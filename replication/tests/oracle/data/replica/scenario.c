@@ -410,8 +410,8 @@ static bool is_memory_released(void) {
     return is_released;
 }
 
-/* Lists drain only once all owners are upgraded. A member whose clock is behind would wait that
- * much longer to collect a tombstone. */
+/* The checks inspect the members, which must therefore run this version. A member whose clock is
+ * behind would wait that much longer to collect a tombstone. */
 static void restart_outdated_members(void) {
     for (uint32_t i = 0; i < STORES_MAX && failures == 0; i++) {
         struct member *member = &world.members[i];
