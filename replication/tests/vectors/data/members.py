@@ -7,6 +7,8 @@ import contextlib
 import http.client
 import json
 import os
+import re
+import shutil
 import signal
 import subprocess
 from collections.abc import Iterator, Sequence
@@ -27,6 +29,10 @@ PROGRAMS = {"henged": "tools/henged", "kv": "examples/example_kv",
             "rocks": "examples/example_rocks", "replica": "examples/example_replica",
             "quorum": "examples/example_quorum",
             "file_store": "tests/integration/durability/file_store"}
+# The manifests whose pods save whether the cluster uses zones.
+MANIFESTS = {"kv": "replication/examples/kv/deploy/kubernetes.yaml"} | {
+    name: f"packaging/container/kubernetes-{name}.yaml"
+    for name in ("managed", "sidecar", "storage")}
 
 
 def isolate() -> None:
@@ -34,6 +40,23 @@ def isolate() -> None:
     enter_namespaces()
     ignore_inherited_settings()
     shell(f"mount -t tmpfs none {WORK}")
+
+
+def unpack(archive: Path, directory: Path, names: Sequence[str]) -> None:
+    """Makes the files that may have a secret private, whatever mode the release has given them."""
+    subprocess.run(["tar", "--extract", "--file", archive, "--directory", directory, *names],
+                   check=True)
+    for pattern in ("*/*.key", "*/*.conf", "*/*/*.keys"):
+        for path in directory.glob(pattern):
+            path.chmod(0o600)
+
+
+def start_pod(manifest: Path, volume: Path, **variables: str) -> subprocess.CompletedProcess[str]:
+    """Runs the script with which a pod starts. It prints the zone instead of starting a server."""
+    script, = re.findall(r'(?s)- \|\n( +#.*?use-zones\n) +exec \S+ "\$@"', manifest.read_text())
+    script = re.sub(r"/var/lib/\w+", str(volume), script) + 'printf %s "$HENGE_ZONE"'
+    return subprocess.run(["sh", "-c", script], env=os.environ | variables, capture_output=True,
+                          text=True, check=False)
 
 
 class Member(Process):
@@ -78,6 +101,9 @@ class Member(Process):
                          "quorum": [f"127.0.0.1:{self.port}"],
                          "file_store": [f"{self.name}.data", len(self.sample.members), 1000]}
             self.run(*arguments[program], **self.environment())
+
+    def await_refusal(self, text: str) -> None:
+        assert self.wait() != 0 and text in self.log(), f"{self.name} did not exit with '{text}'"
 
     def henge(self, *words: object) -> str:
         """Retries, because the member may have yet to open its socket or to hear of the others."""
@@ -146,12 +172,28 @@ class Sample(dict[str, Any]):
         self.directory, self.build = directory, build
         self.members = [Member(self, number + 1) for number in range(self["members"])]
 
+    @property
+    def kind(self) -> str:
+        """Selects the functions that write and check the sample."""
+        return str(self.get("kind") or self["program"])
+
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
         with logs_on_failure(f"{self.directory}/*.log"), contextlib.ExitStack() as stack:
             for member in self.members:
                 stack.callback(member.close)
             yield
+
+    @contextlib.contextmanager
+    def trial(self, **fields: object) -> Iterator["Sample"]:
+        """A disposable copy with these fields changed. It has the same ports, so run only one."""
+        directory = WORK / f"{self.directory.name}.trial"
+        # Unlike copytree, cp keeps kv.log sparse.
+        subprocess.run(["cp", "--archive", self.directory, directory], check=True)
+        copy = Sample(directory, self.build, self | fields)
+        with copy.running():
+            yield copy
+        shutil.rmtree(directory)
 
     def start(self) -> None:
         for member in self.members:

@@ -5,17 +5,19 @@ import array
 import json
 import re
 import signal
-import subprocess
 import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[4]))
+from tests.harness import ROOT  # noqa: E402
 from tests.harness.daemons import henge  # noqa: E402
 from tests.harness.resp import Client  # noqa: E402
 from tests.harness.waiting import until  # noqa: E402
-from members import PROGRAMS, WORK, Member, Sample, isolate  # noqa: E402
+from members import (MANIFESTS, PROGRAMS, WORK, Member, Sample, isolate,  # noqa: E402
+                     start_pod, unpack)
 
 COMPLAINTS = re.compile(r"ignoring '|damaged|corrupt|unreadable")
 SAMPLES_AT_ONCE = 8
@@ -26,8 +28,22 @@ def await_saved_ring(sample: Sample, member: Member) -> None:
     until(lambda: sample.ring_of(member) != saved and f"{member.name} has another ring")
 
 
+def has_votes(owners: Path) -> bool:
+    return "votes =" in owners.read_text() or owners.with_suffix(".votes").exists()
+
+
+def check_votes(sample: Sample) -> None:
+    """Only the votes say which cluster has saved a list of owners, so that another ignores it."""
+    with sample.trial() as trial:
+        first = trial.members[0]
+        first.start("--label", "another")
+        assert [owner["name"] for owner in first.json("ring")["members"]] == [first.name]
+
+
 def check_daemons(sample: Sample) -> None:
     """The members have no seeds, so they find each other through their files."""
+    if sample.get("keeps_owners") and has_votes(sample.directory / "n1/n1.owners"):
+        check_votes(sample)
     members = [member for member in sample.members if member.name in sample["records"]]
     for member in members:
         member.start()
@@ -70,12 +86,22 @@ def check_export(sample: Sample) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+def check_copies(sample: Sample) -> None:
+    """kv refuses to change the number of copies that it has saved, which is never 2."""
+    with sample.trial(arguments=[2]) as trial:
+        first = trial.members[0]
+        first.start()
+        first.await_refusal(f"has {sample.get('copies', 1)} as its number of copies")
+
+
 def check_server(sample: Sample) -> None:
     """The second start opens whatever the first one has migrated."""
     live = sorted(key for key, value in sample["values"].items() if value is not None)
     sample.setdefault("arguments", [1])
     if (sample.directory / "topology.export").exists():
         check_export(sample)
+    if any(sample.directory.glob("n1/copies-*")):
+        check_copies(sample)
     for _ in range(2):
         sample.stop(signal.SIGKILL)
         sample.start()
@@ -88,6 +114,37 @@ def check_server(sample: Sample) -> None:
             assert sorted(sample.members[0].command("keys", "*")) == live
         if "copies" in sample:  # each script is a hidden key
             sample.await_copies(sample["copies"] * (len(live) + len(sample.get("scripts", []))))
+
+
+def check_salt(sample: Sample) -> None:
+    """The topology does not record the salt, so only NAME.salt can tell that there was none."""
+    with sample.trial(variables={"HENGE_RING_SALT": "1" * 32}) as trial:
+        trial.start()
+        for member in trial.members:
+            member.await_refusal("The cluster has none")
+    check_server(sample)
+
+
+def changed_replies(sample: Sample) -> dict[str, Any]:
+    """Starts a single member, and returns its reply for each key that does not have its value."""
+    sample.start()
+    sample.settle()
+    replies = sample.members[0].pipeline([("get", key) for key in sample["values"]])
+    return {key: reply for (key, value), reply in zip(sample["values"].items(), replies)
+            if reply != value}
+
+
+def check_damage(sample: Sample) -> None:
+    """Damage that both files list is not reported again. Without the first, it is discarded."""
+    with sample.trial() as trial:
+        failed = changed_replies(trial)
+        assert failed.keys() == set(sample["damaged"]), failed
+        assert all("is damaged" in reply for reply in failed.values()), failed
+        assert trial.members[0].info()["damage_reports"] == 0
+    with sample.trial() as trial:
+        next(trial.directory.rglob("*.damage-0")).unlink()
+        lost = changed_replies(trial)
+        assert set(lost.values()) == {None} and lost.keys() <= failed.keys(), lost
 
 
 def check_file_store(sample: Sample) -> None:
@@ -111,22 +168,46 @@ def check_replica_example(sample: Sample) -> None:
             assert member.ask(f"get {key}") == (f"ok {value}" if value else "ok"), key
 
 
-def check_quorum_example(sample: Sample) -> None:
-    sample.start()
-    for member in sample.members:
+def check_quorum_values(sample: Sample, members: list[Member]) -> None:
+    for member in members:
         for key, value in sample["values"].items():
             assert member.request("GET", key) == value, key
 
 
+def check_quorum_example(sample: Sample) -> None:
+    """Nothing initializes the store, so it serves only if its members have read their state. One
+    that had not read its counter would be behind its witnesses, and be refused."""
+    sample.start()
+    check_quorum_values(sample, sample.members)
+
+
+def check_snapshot(sample: Sample) -> None:
+    """Only the counters that the other members have saved expose the last one's disk."""
+    *others, last = sample.members
+    sample.start()
+    last.await_refusal("gone back in time")
+    check_quorum_values(sample, others)
+
+
+def check_zones(sample: Sample) -> None:
+    """A pod keeps its saved choice, although its node has gained or lost a zone."""
+    for name, manifest in MANIFESTS.items():
+        gained = start_pod(ROOT / manifest, sample.directory / f"{name}-no", HENGE_ZONE="a")
+        assert (gained.returncode, gained.stdout) == (0, ""), gained
+        lost = start_pod(ROOT / manifest, sample.directory / f"{name}-yes", HENGE_ZONE="")
+        assert lost.returncode != 0 and "this cluster uses zones" in lost.stderr, lost
+
+
 CHECKS: dict[str, Callable[[Sample], None]] = {
-    "henged": check_daemons, "kv": check_server, "rocks": check_server,
-    "file_store": check_file_store, "replica": check_replica_example,
-    "quorum": check_quorum_example}
+    "henged": check_daemons, "kv": check_server, "rocks": check_server, "tree": check_server,
+    "salt": check_salt, "damage": check_damage, "file_store": check_file_store,
+    "replica": check_replica_example, "quorum": check_quorum_example, "snapshot": check_snapshot,
+    "zones": check_zones}
 
 
 def check(sample: Sample) -> None:
     with sample.running():
-        CHECKS[sample["program"]](sample)
+        CHECKS[sample.kind](sample)
         assert not list(sample.directory.rglob("*.unused"))
         for member in sample.members:
             assert not member.process or not COMPLAINTS.search(member.log()), member.log()
@@ -134,7 +215,7 @@ def check(sample: Sample) -> None:
 
 
 def main(build: Path, archive: Path, names: list[str]) -> None:
-    subprocess.run(["tar", "--extract", "--file", archive, "--directory", WORK, *names], check=True)
+    unpack(archive, WORK, names)
     samples = [Sample(path.parent, build, json.loads(path.read_text()))
                for path in sorted(WORK.glob("*/sample.json"))]
     # RocksDB is optional.

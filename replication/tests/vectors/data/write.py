@@ -3,6 +3,7 @@
 and packs them for open.py. RELEASED is the directory that tests/compat/released prints.
 
 Tier: long."""
+import itertools
 import json
 import os
 import shutil
@@ -20,17 +21,20 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[4]))
 from tests.harness import ROOT  # noqa: E402
 from tests.harness.daemons import henge  # noqa: E402
 from tests.harness.waiting import until  # noqa: E402
-from members import PROGRAMS, WORK, Member, Sample, isolate  # noqa: E402
+from members import (MANIFESTS, PROGRAMS, WORK, Member, Sample, isolate,  # noqa: E402
+                     start_pod, unpack)
 
 SIZES = [1, 512, None, 513, 0, 9000, 100]  # None: the key is deleted
 SCRIPT = "return redis.call('get', KEYS[1])"
 YEAR_2100_MS = 4102444800000
 SAVE_S = 3  # members save some of their files in the background
+WITNESS_S = 30  # after this long, other members can expose a snapshot
 FIRST_PORT, PORTS_PER_SAMPLE = 10000, 100
 
 # The first release that has each feature, as its index in tests/compat/releases.txt.
 FIRST = {"rotation": 1, "transfers": 1, "durable kv": 2, "replica": 3, "expiry": 4, "scripts": 5,
-         "storage policy": 7, "quorum": 8}
+         "storage policy": 7, "quorum": 8,
+         "disk counter": 9, "saved copies": 9, "forced export": 9, "rare files": 9}
 
 
 def has(feature: str) -> bool:
@@ -39,6 +43,10 @@ def has(feature: str) -> bool:
 
 def run(*command: object, **options: Any) -> str:
     return str(subprocess.check_output(list(map(str, command)), text=True, **options))
+
+
+def await_file(directory: Path, pattern: str) -> None:
+    until(lambda: not any(directory.rglob(pattern)) and f"{directory} has no {pattern}")
 
 
 def values_of(numbers: range, version: int) -> dict[str, Optional[str]]:
@@ -107,6 +115,12 @@ def write_daemons(sample: Sample) -> None:
 
 # --- kv and rocks ---
 
+def restart(sample: Sample) -> None:
+    sample.stop(signal.SIGINT)
+    sample.start()
+    sample.settle()
+
+
 def change(sample: Sample, numbers: range, version: int) -> None:
     values = values_of(numbers, version)
     commands = [("del", key) if value is None else ("set", key, value)
@@ -135,9 +149,7 @@ def write_server(sample: Sample) -> None:
     has_topology = sample.get("is_managed") or sample.get("is_standalone")
     for version, numbers in enumerate([range(140), range(70, 210)]):
         if version == 0 or has_topology:
-            sample.stop(signal.SIGINT)
-            sample.start()
-            sample.settle()
+            restart(sample)
         change(sample, numbers, version)
         if has_topology:
             add_extras(sample, version)
@@ -146,13 +158,53 @@ def write_server(sample: Sample) -> None:
         keys = list(sample["values"])
         sample["primaries"] = dict(zip(keys, first.pipeline([("primary", key) for key in keys])))
         if has("replica"):
-            first.henge("topology", "export", sample.directory / "topology.export")
+            first.henge("topology", "export", sample.directory / "topology.export",
+                        *(["--force"] if has("forced export") else []))
         last.kill()
         until(lambda: first.info()["down"] != 1 and f"{last.name} is not down")
         change(sample, range(0, 210, 5), 2)
         time.sleep(SAVE_S)
         sample["epoch"] = first.info()["epoch"]
     sample.stop(signal.SIGINT if sample.get("stops_cleanly") else signal.SIGKILL)
+
+
+def write_tree(sample: Sample) -> None:
+    """In gossip mode, records reach kv.lmdb only when the log is full. A small map limits that."""
+    sample["variables"] = {"KV_MAP_MB": "2"}
+    write_server(sample)
+    del sample["variables"]
+    for member in sample.members:
+        assert b"key1" in (sample.directory / member.name / "kv.lmdb").read_bytes(), member.name
+
+
+def write_salt(sample: Sample) -> None:
+    """Members save the ring salt only if their topology is too old to record it."""
+    restart(sample)
+    for member in sample.members:
+        await_file(sample.directory, f"{member.name}.salt")
+    time.sleep(SAVE_S)
+    sample.stop(signal.SIGKILL)
+
+
+def write_damage(sample: Sample) -> None:
+    """Flips a bit in a table of rocks. A single member keeps the damaged range, and lists it."""
+    member, = sample.members
+    restart(sample)
+    change(sample, range(140), 0)
+    restart(sample)  # which turns the log into a table
+    sample.stop(signal.SIGINT)
+    table, = sample.directory.rglob("*.sst")
+    contents = bytearray(table.read_bytes())
+    contents[len(contents) // 3] ^= 1
+    table.write_bytes(contents)
+    restart(sample)
+    gets = [("get", key) for key in sample["values"]]
+    member.pipeline(gets)
+    await_file(sample.directory, "*.kept-0")
+    sample["damaged"] = [key for key, reply in zip(sample["values"], member.pipeline(gets))
+                         if reply != sample["values"][key]]
+    assert 0 < len(sample["damaged"]) < len(gets)
+    sample.stop(signal.SIGINT)
 
 
 # --- Applications ---
@@ -169,10 +221,12 @@ def write_file_store(sample: Sample) -> None:
     sample.stop(signal.SIGKILL)
 
 
-def write_example(sample: Sample) -> None:
+def fill_example(sample: Sample) -> None:
     first = sample.members[0]
     sample["values"] = {f"key{number}": None if number % 5 == 0 else f"value{number}"
                         for number in range(60)}
+    if sample["program"] == "quorum":  # which does not decode its paths
+        sample["values"] |= {key: key for key in ("a%00b", "a%20b", "a+b", "100%")}
     sample.start()
     for key, value in [*dict.fromkeys(sample["values"], "old").items(), *sample["values"].items()]:
         if sample["program"] == "quorum":
@@ -180,13 +234,53 @@ def write_example(sample: Sample) -> None:
         else:
             until(lambda: not first.ask(f"put {key} {value}" if value else f"delete {key}")
                   .startswith("ok") and f"cannot write {key}")
-    time.sleep(SAVE_S)
+
+
+def write_example(sample: Sample) -> None:
+    fill_example(sample)
+    time.sleep(WITNESS_S if sample["program"] == "quorum" and has("disk counter") else SAVE_S)
     sample.stop(signal.SIGKILL)
 
 
+def write_snapshot(sample: Sample) -> None:
+    """Stops a store cleanly, and replaces its last member's disk with a snapshot."""
+    last = sample.members[-1]
+    disk, snapshot = sample.directory / last.name, sample.directory / "snapshot"
+    fill_example(sample)
+    await_file(disk, "*.counter")
+    time.sleep(SAVE_S)
+    last.pause()
+    shutil.copytree(disk, snapshot)
+    last.resume()
+    time.sleep(WITNESS_S)
+    sample.stop(signal.SIGTERM)
+    shutil.rmtree(disk)
+    snapshot.rename(disk)
+
+
+# --- Kubernetes ---
+
+def write_zones(sample: Sample) -> None:
+    for (name, manifest), choice in itertools.product(MANIFESTS.items(), ("yes", "no")):
+        volume = sample.directory / f"{name}-{choice}"
+        volume.mkdir()
+        start_pod(sample.build / "source" / manifest, volume, USE_ZONES=choice,
+                  HENGE_ZONE="a").check_returncode()
+
+
 WRITERS: dict[str, Callable[[Sample], None]] = {
-    "henged": write_daemons, "kv": write_server, "rocks": write_server,
-    "file_store": write_file_store, "replica": write_example, "quorum": write_example}
+    "henged": write_daemons, "kv": write_server, "rocks": write_server, "tree": write_tree,
+    "salt": write_salt, "damage": write_damage, "file_store": write_file_store,
+    "replica": write_example, "quorum": write_example, "snapshot": write_snapshot,
+    "zones": write_zones}
+
+
+def inherited(release: str, name: str) -> dict[str, Any]:
+    """The fields of a sample that starts from the files of an earlier release's."""
+    archive = Path(__file__).with_name(f"{release}.tar.xz")
+    fields = json.loads(run("tar", "--extract", "--to-stdout", "--file", archive,
+                            f"{name}/sample.json"))
+    return dict(fields, base=[archive.name, name])
 
 
 def samples() -> Iterator[tuple[str, str, int, dict[str, Any]]]:
@@ -198,7 +292,7 @@ def samples() -> Iterator[tuple[str, str, int, dict[str, Any]]]:
     if has("transfers"):
         yield "transfers", "file_store", 4, {}
     if has("durable kv"):
-        yield "kv-one-copy", "kv", 3, {}
+        yield "kv-one-copy", "kv", 3, {"arguments": [1]} if has("saved copies") else {}
         yield "kv-gossip", "kv", 3, {"arguments": [3], "copies": 3}
         yield "kv-managed", "kv", 4, managed
     if has("replica"):
@@ -219,15 +313,32 @@ def samples() -> Iterator[tuple[str, str, int, dict[str, Any]]]:
                                              "variables": {"HENGE_RING_POLICY": "storage"}}
     if has("quorum"):
         yield "quorum-example", "quorum", 4, {}
+    if has("disk counter"):
+        yield "quorum-snapshot", "quorum", 4, {"kind": "snapshot"}
+        yield "quorum-upgraded", "quorum", 4, inherited("44a5084", "quorum-example")
+    if has("rare files"):
+        yield "kv-gossip-tree", "kv", 3, {"arguments": [3], "copies": 3, "kind": "tree"}
+        yield "kv-salt", "kv", 4, inherited("e68fd72", "kv-managed") | {"kind": "salt"}
+        yield "rocks-damaged", "rocks", 1, {"is_standalone": True, "kind": "damage"}
+        yield "use-zones", "henged", 0, {"kind": "zones"}
+
+
+def prepare(sample: Sample) -> None:
+    if "base" in sample:
+        archive, name = sample["base"]
+        unpack(Path(__file__).with_name(archive), WORK, [name])
+        (WORK / name).rename(sample.directory)
+        return
+    sample.directory.mkdir()
+    for member in [] if sample.get("is_standalone") else sample.members:
+        (sample.directory / member.name).mkdir()
 
 
 def write(sample: Sample) -> None:
-    sample.directory.mkdir(parents=True)
-    for member in [] if sample.get("is_standalone") else sample.members:
-        (sample.directory / member.name).mkdir()
-    sample["is_new"] = True
+    prepare(sample)
+    sample["is_new"] = "base" not in sample
     with sample.running():
-        WRITERS[sample["program"]](sample)
+        WRITERS[sample.kind](sample)
     del sample["is_new"]
     (sample.directory / "sample.json").write_text(json.dumps(sample, sort_keys=True))
     for pattern in ("*.log", "*.sock*", "**/LOG", "**/LOG.old.*"):
@@ -243,6 +354,7 @@ def gather_programs(released: Path, needed: set[str]) -> Path:
     run("cmake", "--build", build, "--target", "henge",
         *(Path(PROGRAMS[name]).name for name in needed - set(sources)))
     programs.mkdir()
+    (programs / "source").symlink_to(released / "source")
     for folder in ("tools", "examples"):
         (programs / folder).symlink_to(build / folder)
     for name, source in sources.items() if has("transfers") else []:
@@ -255,13 +367,18 @@ def gather_programs(released: Path, needed: set[str]) -> Path:
 
 def main(released: Path, archive: Path) -> None:
     socket.sethostname("localhost")  # RocksDB records it
-    programs = gather_programs(released, {program for _, program, _, _ in samples()})
-    with ThreadPoolExecutor(len(list(samples()))) as pool:
+    rows = list(samples())
+    programs = gather_programs(released, {program for _, program, _, _ in rows})
+    # An inherited sample keeps its ports, because its files name them.
+    taken = [fields["port"] for *_, fields in rows if "port" in fields]
+    assert len(set(taken)) == len(taken), taken
+    ports = (port for port in itertools.count(FIRST_PORT, PORTS_PER_SAMPLE) if port not in taken)
+    (WORK / "samples").mkdir()
+    with ThreadPoolExecutor(len(rows)) as pool:
         list(pool.map(write, (
             Sample(WORK / "samples" / name, programs,
-                   fields | {"program": program, "members": members,
-                             "port": FIRST_PORT + PORTS_PER_SAMPLE * index})
-            for index, (name, program, members, fields) in enumerate(samples()))))
+                   {"program": program, "members": members, "port": next(ports)} | fields)
+            for name, program, members, fields in rows)))
     run("tar", "--create", "--xz", "--sparse", "--hole-detection=raw", "--sort=name", "--owner=0",
         "--group=0", "--numeric-owner", "--file", WORK / "archive", "--directory", WORK / "samples",
         *sorted(os.listdir(WORK / "samples")))
