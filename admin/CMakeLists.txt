@@ -67,8 +67,8 @@ endforeach()
 
 add_library(henge_admin_shared SHARED ${admin_objects})
 set_target_properties(henge_admin_shared PROPERTIES
-    OUTPUT_NAME henge-admin EXPORT_NAME admin LINKER_LANGUAGE C VERSION ${PROJECT_VERSION} SOVERSION 0
-    INSTALL_RPATH $ORIGIN)
+    OUTPUT_NAME henge-admin EXPORT_NAME admin LINKER_LANGUAGE C VERSION ${PROJECT_VERSION} SOVERSION 0)
+set_property(TARGET henge_admin_shared APPEND PROPERTY INSTALL_RPATH $ORIGIN)
 target_link_options(henge_admin_shared PRIVATE LINKER:--gc-sections)
 target_link_libraries(henge_admin_shared PUBLIC henge_shared
     PRIVATE PkgConfig::JANSSON Threads::Threads ${CMAKE_DL_LIBS})
@@ -95,7 +95,5 @@ if(HENGE_INSTALL)
     if(HENGE_REPLICATION)
         set(HENGE_ADMIN_STORES "henge-stores ")
     endif()
-    configure_file(${PROJECT_SOURCE_DIR}/cmake/henge-admin.pc.in ${PROJECT_BINARY_DIR}/henge-admin.pc @ONLY)
-    install(FILES ${PROJECT_BINARY_DIR}/henge-admin.pc
-        DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
+    henge_install_pc(${PROJECT_SOURCE_DIR}/cmake/henge-admin.pc.in)
 endif()

@@ -9,9 +9,14 @@ function(henge_copy_replacing input output old new)
     file(CONFIGURE OUTPUT ${output} CONTENT "${text}" @ONLY)
 endfunction()
 
-# The sample units name no directory, so that systemd finds the program under /usr/local as well as /usr.
+# systemd searches these directories. For them, the sample units name none, so the prefix may be chosen late.
+set(HENGE_UNIT_BINDIR "${CMAKE_INSTALL_FULL_BINDIR}/")
+if(HENGE_UNIT_BINDIR MATCHES "^(/usr(/local)?)?/s?bin/+$")
+    set(HENGE_UNIT_BINDIR "")
+endif()
+
 set(made ${PROJECT_BINARY_DIR}/packaging/henge)
-henge_copy_replacing(${packaging}/henged.service ${made}/henged.service /usr/bin/ "")
+henge_copy_replacing(${packaging}/henged.service ${made}/henged.service /usr/bin/ "${HENGE_UNIT_BINDIR}")
 install(FILES ${packaging}/henged.conf ${made}/henged.service
     DESTINATION ${CMAKE_INSTALL_DATADIR}/henge COMPONENT programs)
 install(DIRECTORY ${packaging}/container DESTINATION ${CMAKE_INSTALL_DATADIR}/henge COMPONENT programs

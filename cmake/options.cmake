@@ -78,10 +78,8 @@ if(HENGE_LIBRARY_ONLY)
     set(HENGE_LTO OFF)
     # Target names are global, and the embedding project may have its own `base` or `config`.
     set(HENGE_TARGET_PREFIX henge_internal_)
-    # libhenge.a is made with ld -r and objcopy, which need machine code in the objects.
-    set(CMAKE_INTERPROCEDURAL_OPTIMIZATION OFF)
-    add_compile_options(-fno-lto)
 endif()
+include(${CMAKE_CURRENT_LIST_DIR}/inherited.cmake)
 
 # Reports something important that this build will lack. The scripts in tools/ hide CMake's output,
 # except for lines with this prefix.

@@ -3,7 +3,8 @@
 # the checkout and without an installed henge, and runs a lookup. To save time, builds are unoptimized,
 # and take most objects from $REUSED_BUILD if that is set.
 # dependents.sh cargo_replica builds the Rust example of a replicated store in the same way.
-# dependents.sh library installs only the library, and builds an application that uses jemalloc with it.
+# dependents.sh library installs only the library, also as a packager would, and builds an application
+# that uses jemalloc with it.
 # shellcheck source=/dev/null disable=SC2154 # common.sh sets top and scratch
 . "$(dirname "$0")/common.sh"
 unset LD_LIBRARY_PATH PYTHONPATH HENGE_LIBRARY HENGE_USE_SYSTEM GIT_DIR GIT_WORK_TREE
@@ -31,6 +32,19 @@ enable_testing()
 foreach(name base ring io config node runtime unit_tests henge)
     add_custom_target(\${name})
 endforeach()
+# Usual settings, which henge inherits.
+foreach(option BUILD_SHARED_LIBS CMAKE_UNITY_BUILD CMAKE_INCLUDE_CURRENT_DIR CMAKE_COMPILE_WARNING_AS_ERROR
+        CMAKE_INTERPROCEDURAL_OPTIMIZATION)
+    set(\${option} ON)
+endforeach()
+string(APPEND CMAKE_C_FLAGS " -std=gnu17")
+add_compile_options(-std=gnu11 -fPIE -Wall -Wextra -Wpedantic -Werror=cast-qual -Wformat=2 -Wundef)
+add_definitions(-D_GNU_SOURCE= -D_POSIX_C_SOURCE=200809L -DDEBUG -DVERSION="1" -DPREFIX="/usr")
+add_library(project_options INTERFACE)
+target_compile_options(project_options INTERFACE -std=c11 -flto -Wshadow)
+link_libraries(project_options)
+file(CONFIGURE OUTPUT include/base/memory.h CONTENT "#error this header belongs to the application")
+include_directories(\${PROJECT_BINARY_DIR}/include)
 if(VENDORED)
     add_subdirectory(build/_deps/henge-src _deps/henge-build)
 else()
@@ -50,7 +64,8 @@ END
         expect 0 "is owned by embedded" build/with_static
     done
     expect 0 "$PWD/build/_deps/henge-build/libhenge.so.0" ldd build/with_henge
-    expect 1 "" grep -e -Werror -e 'henge-src/\(tools\|tests\|bench\|replication/servers\|examples\)/' build/compile_commands.json
+    expect 1 "" grep -e '-std=c23 .*embed[.]c' -e ' -w .*embed[.]c' build/compile_commands.json
+    expect 1 "" grep 'henge-src/\(tools\|tests\|bench\|replication/servers\|examples\)/' build/compile_commands.json
     expect 1 "" grep -i -e ^jansson -e ^jemalloc -e ^criterion build/CMakeCache.txt
     expect 0 "Total Tests: 0" ctest --test-dir build -N
     expect 0 "" cmake --install build --prefix prefix
@@ -67,10 +82,22 @@ install_library() {
     done
 }
 
+# Absolute directories, in and outside the prefix, and a staging directory.
+install_as_packager() {
+    local root=$1
+    expect 0 "" cmake -S "$repository" -B library -DHENGE_JEMALLOC=ON -DCMAKE_INSTALL_PREFIX="$root/usr" \
+        -DCMAKE_INSTALL_LIBDIR="$root/usr/lib" -DCMAKE_INSTALL_INCLUDEDIR="$root/my headers"
+    expect 0 "" cmake --build library --parallel 2
+    expect 0 "" env DESTDIR="$PWD/staged" cmake --install library
+    [ ! -e "$root" ] || fail "the installation ignores DESTDIR"
+    mv "staged$root" "$root"
+}
+
 with_library() {
     install_library "$PWD/prefix"
     install_library "$PWD/without" -DHENGE_JEMALLOC=OFF
     [ ! -e without/lib/libhenge_jemalloc.a ] || fail "HENGE_JEMALLOC=OFF has no effect"
+    install_as_packager "$PWD/packaged"
     rm -rf "$repository" library
     cp "$top/tests/checks/uses_jemalloc.c" .
     cat >CMakeLists.txt <<END
@@ -80,12 +107,15 @@ find_package(henge REQUIRED)
 add_executable(with_cmake uses_jemalloc.c)
 target_link_libraries(with_cmake PRIVATE henge::henge henge::jemalloc)
 END
-    expect 0 "" cmake -S . -B build -G Ninja -DCMAKE_PREFIX_PATH="$PWD/prefix"
-    expect 0 "" cmake --build build
-    expect 0 "bytes in the arena" build/with_cmake
-    read -ra flags < <(PKG_CONFIG_PATH=prefix/lib/pkgconfig pkg-config --cflags --libs henge_jemalloc)
-    expect 0 "" gcc uses_jemalloc.c "${flags[@]}" -o with_pkg_config
-    expect 0 "bytes in the arena" env LD_LIBRARY_PATH=prefix/lib ./with_pkg_config
+    for prefix in "$PWD/prefix" "$PWD/packaged/usr"; do
+        expect 0 "" cmake --fresh -S . -B build -G Ninja -DCMAKE_PREFIX_PATH="$prefix"
+        expect 0 "" cmake --build build
+        expect 0 "bytes in the arena" build/with_cmake
+        # shellcheck disable=SC2162 # pkg-config escapes spaces with a backslash
+        read -a flags < <(PKG_CONFIG_PATH=$prefix/lib/pkgconfig pkg-config --cflags --libs henge_jemalloc)
+        expect 0 "" gcc uses_jemalloc.c "${flags[@]}" -o with_pkg_config
+        expect 0 "bytes in the arena" env LD_LIBRARY_PATH="$prefix/lib" ./with_pkg_config
+    done
 }
 
 # create_crate EXAMPLE FEATURES

@@ -112,9 +112,23 @@ expect 0 "Usage" "$prefix/bin/henge" --help
 expect 0 "ns" "$prefix/bin/henge" bench lookup --rounds 1 --lookups 1000
 expect 0 "trace hash" "$prefix/bin/henge" sim --scenario crash --nodes 10
 
-# A packager need not have the test framework.
-expect 0 "" cmake -S "$top" -B no-tests -G Ninja -DHENGE_TESTS=OFF
-expect 1 "" grep -i criterion no-tests/build.ninja
+# A packager need not have the test framework, and has directories and flags of its own.
+expect 0 "" cmake -S "$top" -B packager -G Ninja -DHENGE_TESTS=OFF -DCMAKE_INSTALL_PREFIX=/opt/henge \
+    -DCMAKE_INSTALL_{BINDIR=/opt/bin,LIBDIR=/opt/lib64,DOCDIR=/opt/doc,RPATH=/opt/others} -DCMAKE_C_FLAGS=-flto
+expect 1 "" grep -i criterion packager/build.ninja
+expect 0 "-fno-lto" grep -m1 '"command"' packager/compile_commands.json
+for file in packager/*.pc; do
+    expect 0 "libdir=/opt/lib64" cat "$file"
+done
+expect 0 "/opt/henge/include" pkg-config --variable=includedir packager/henge.pc
+for unit in packager/packaging/*/*.service; do
+    expect 0 "ExecStart=/opt/bin/henge" cat "$unit"
+done
+expect 0 'DESTINATION "/opt/doc"' cat packager/cmake_install.cmake
+expect 0 '/opt/others:$ORIGIN' cat packager/admin/cmake_install.cmake
+[ -n "${WITHOUT_REPLICATION:-}" ] ||
+    expect 0 '/opt/others:$ORIGIN/../lib64' grep -rh --include=cmake_install.cmake RPATH packager
+
 for header in "$prefix"/include/henge/*.h; do
     name=henge/$(basename "$header")
     printf '#include <%s>\n#include <%s>\nint alone;\n' "$name" "$name" >alone.c

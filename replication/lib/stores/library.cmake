@@ -39,8 +39,9 @@ set(stores_linked $<TARGET_OBJECTS:${stores_objects}>
 
 add_library(henge_stores_shared SHARED ${stores_linked})
 set_target_properties(henge_stores_shared PROPERTIES
-    OUTPUT_NAME henge-stores EXPORT_NAME stores LINKER_LANGUAGE C VERSION ${PROJECT_VERSION} SOVERSION 0
-    INSTALL_RPATH $ORIGIN) # finds libhenge even if the application calls nothing else in it
+    OUTPUT_NAME henge-stores EXPORT_NAME stores LINKER_LANGUAGE C VERSION ${PROJECT_VERSION} SOVERSION 0)
+# So it finds libhenge even if the application calls nothing else in it.
+set_property(TARGET henge_stores_shared APPEND PROPERTY INSTALL_RPATH $ORIGIN)
 target_link_options(henge_stores_shared PRIVATE LINKER:-z,nodelete) # as for libhenge
 target_link_libraries(henge_stores_shared PUBLIC henge_shared PRIVATE ${stores_libraries})
 
@@ -72,7 +73,5 @@ if(HENGE_INSTALL)
     install(TARGETS henge_stores_shared henge_stores_static EXPORT hengeTargets
         LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT stores NAMELINK_COMPONENT development
         ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
-    configure_file(${CMAKE_CURRENT_LIST_DIR}/henge-stores.pc.in ${PROJECT_BINARY_DIR}/henge-stores.pc @ONLY)
-    install(FILES ${PROJECT_BINARY_DIR}/henge-stores.pc
-        DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
+    henge_install_pc(${CMAKE_CURRENT_LIST_DIR}/henge-stores.pc.in)
 endif()

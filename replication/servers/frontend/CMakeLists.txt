@@ -86,6 +86,7 @@ function(henge_install_server engine)
     target_link_libraries(henge_${engine} PRIVATE ${libraries})
     file(RELATIVE_PATH to_libraries ${CMAKE_INSTALL_FULL_BINDIR} ${CMAKE_INSTALL_FULL_LIBDIR})
     set_target_properties(henge_${engine} PROPERTIES OUTPUT_NAME henge-${engine} LINKER_LANGUAGE C
-        RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tools INSTALL_RPATH $ORIGIN/${to_libraries})
+        RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tools)
+    set_property(TARGET henge_${engine} APPEND PROPERTY INSTALL_RPATH $ORIGIN/${to_libraries})
     install(TARGETS henge_${engine} RUNTIME COMPONENT ${engine})
 endfunction()
