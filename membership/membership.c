@@ -140,17 +140,34 @@ static void restart_name(struct membership *membership) {
     membership->refutation.reported_generation = 0;
 }
 
+/* A pause counts once, when the reports about it first add up to the threshold. */
+static void count_pause(struct membership *membership, uint64_t counted_ns, uint64_t length_ns) {
+    struct pause *pause = &membership->pause;
+    const uint64_t shortest_ns = suspicion_min_ns(&membership->state);
+    const uint64_t tolerated_ns = max_of(shortest_ns, membership->state.settings.tolerance_ns);
+    pause->all += counted_ns < shortest_ns && length_ns >= shortest_ns;
+    pause->untolerated += counted_ns < tolerated_ns && length_ns >= tolerated_ns;
+}
+
+struct pause_counts membership_pauses(const struct membership *membership) {
+    return (struct pause_counts){membership->pause.all, membership->pause.untolerated};
+}
+
 void membership_paused(struct membership *membership, uint64_t gap_ns, uint64_t now_ns) {
     struct pause *pause = &membership->pause;
     uint64_t from_ns = now_ns > gap_ns ? now_ns - gap_ns : 0;
     uint64_t new_ns = gap_ns;
+    uint64_t counted_ns = 0;
     if (from_ns < pause->until_ns) { /* the two threads report overlapping parts of one pause */
+        counted_ns = pause->until_ns - pause->from_ns;
         new_ns = now_ns - pause->until_ns;
         new_ns += from_ns < pause->from_ns ? pause->from_ns - from_ns : 0;
         from_ns = from_ns < pause->from_ns ? from_ns : pause->from_ns;
     }
-    *pause = (struct pause){.from_ns = from_ns, .until_ns = now_ns};
+    pause->from_ns = from_ns;
+    pause->until_ns = now_ns;
     membership->state.now_ns = now_ns;
+    count_pause(membership, counted_ns, now_ns - from_ns);
     suspicions_shift(&membership->state.suspicions, new_ns, now_ns);
     isolation_paused(&membership->state, new_ns);
     if (membership_topology(membership) != NULL) {

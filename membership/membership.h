@@ -95,6 +95,13 @@ bool membership_was_replaced(const struct membership *membership);
  * ring state. */
 uint32_t membership_absences(const struct membership *membership);
 
+/* The pauses of this process that were longer than the shortest suspicion. */
+struct pause_counts {
+    uint32_t all;
+    uint32_t untolerated; /* the others may have declared this node dead meanwhile */
+};
+struct pause_counts membership_pauses(const struct membership *membership);
+
 /* The list of owners (owner_list.h). */
 
 /* Whether this node reaches a majority of the owners (own_side.h). False once it has left. */

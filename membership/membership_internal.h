@@ -58,6 +58,7 @@
 /* The last pause of this process, by its own clock. */
 struct pause {
     uint64_t from_ns, until_ns;
+    uint32_t all, untolerated; /* so far: see membership_pauses */
 };
 
 struct membership {

@@ -270,7 +270,7 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
         const uint64_t publisher_ns =
             view_publisher_step(node, conditions_routing_fault(node), now_ns);
         conditions_step(node, now_ns);
-        store_links_step(node);
+        store_watch_node(node);
         store_votes_step(node);
         loop->key_id = 0;
         gossip_role_outcomes(node, now_ns);

@@ -9,6 +9,7 @@
 #include "core/roles/store_departure.h"
 #include "core/roles/store_initialize.h"
 #include "core/roles/store_record.h"
+#include "core/roles/store_watch.h"
 #include "core/events/subscriptions.h"
 #include "membership/departure.h"
 #include "membership/wire/message.h"
@@ -124,24 +125,6 @@ void store_links_published(struct henge_node *node) {
     store_departure_publish(node);
     for (struct store_link *link = node->store_links; link != NULL; link = link->next) {
         record_rings(node, link);
-    }
-}
-
-void store_links_step(struct henge_node *node) {
-    const struct gossip_node_counters *counters = &node->gossip->counters;
-    for (struct store_link *link = node->store_links; link != NULL; link = link->next) {
-        const bool has_majority = counter_get(&counters->has_majority) != 0;
-        const bool has_role_majority = counter_get(&counters->has_role_majority) != 0;
-        if (has_majority != link->has_majority || has_role_majority != link->has_role_majority) {
-            if (link->role[0] == '\0' ? link->has_majority && !has_majority
-                                      : link->has_role_majority && !has_role_majority) {
-                link->has_lost_majority = true;
-                store_link_wake(link);
-            }
-            link->has_majority = has_majority;
-            link->has_role_majority = has_role_majority;
-            subscription_signal(link->events);
-        }
     }
 }
 
@@ -321,6 +304,8 @@ static enum henge_status attach(struct henge_node *node, struct store_call *call
     link->tally = -1;
     link->initialized = HENGE_NOT_FOUND;
     link->events = call->events;
+    link->alarms = call->alarms;
+    store_watch_begin(node, link);
     link->awaits_data = call->awaits_data;
     link->is_empty = call->is_empty;
     link->role_id = store_id_of(call->role, "");
@@ -411,6 +396,8 @@ static void take(const struct henge_node *node, struct store_link *link, struct 
     call->has_lost_changes = link->has_lost_changes;
     link->changes = link->datagrams = (struct store_notes){0};
     call->has_lost_majority = link->has_lost_majority;
+    call->doubts = atomic_load_explicit(&link->alarms->doubts, memory_order_relaxed);
+    call->gaps = atomic_load_explicit(&link->alarms->gaps, memory_order_relaxed);
     call->must_initialize = link->must_initialize;
     link->has_lost_changes = link->has_lost_majority = link->must_initialize = false;
     atomic_store_explicit(&link->has_input, is_full, memory_order_relaxed);

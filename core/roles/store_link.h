@@ -33,8 +33,6 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
 bool store_links_receive(struct henge_node *node, const uint8_t *message, size_t size,
                          const struct packet_source *source);
 void store_links_published(struct henge_node *node);
-/* Wakes the stores if the node has gained or lost a majority, which takes no event and no view. */
-void store_links_step(struct henge_node *node);
 /* A gossip_node hook. `context` is the node. */
 void store_links_member_changed(void *context, const struct member_change *change);
 /* Evicts a member that the table no longer lists. Returns whether any store was waiting for it. */

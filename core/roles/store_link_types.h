@@ -56,6 +56,15 @@ enum store_condition {
     STORE_CONDITIONS
 };
 
+/* Counts what the node has noticed that outdates the store's answers. The store owns the memory,
+ * and the gossip thread writes it, so that worker threads need not wait for a poll. */
+struct store_alarms {
+    /* The node has lost its majority, was absent, or was paused for long enough to be either. */
+    _Atomic uint32_t doubts;
+    /* The store has not watched the others, because the node was paused or it has not polled. */
+    _Atomic uint32_t gaps;
+};
+
 struct store_link {
     /* Set by STORE_ATTACH. */
     uint32_t instance; /* never repeats on this node */
@@ -71,6 +80,7 @@ struct store_link {
 
     struct store_link *next;
     struct henge_events *events; /* its descriptor wakes the store */
+    struct store_alarms *alarms;
     char role[HENGE_LABEL_BYTES];
     uint32_t index; /* in the key of its marker */
     struct {
@@ -90,8 +100,9 @@ struct store_link {
     bool is_empty; /* it was created empty, and has awaited its data ever since */
     bool has_majority, has_role_majority; /* the node's, when the store was last woken for them */
     bool has_lost_majority;               /* since the last TAKE */
-    bool has_tentative_tokens;            /* as of the last TAKE */
-    double zone_risk;                     /* ring_zone_risk of the last current ring */
+    uint32_t absences, pauses, untolerated_pauses; /* the node's, as covered by the alarms */
+    bool has_tentative_tokens;                     /* as of the last TAKE */
+    double zone_risk;                              /* ring_zone_risk of the last current ring */
     struct henge_condition_state conditions[STORE_CONDITIONS];
     uint8_t percent; /* see STORE_PROGRESS */
     char blocker[HENGE_NAME_BYTES];
@@ -136,6 +147,7 @@ struct store_call {
     const char *role, *name;
     uint32_t replicas;
     struct henge_events *events;
+    struct store_alarms *alarms;
     bool is_empty;
 
     bool skips_rings; /* TAKE: drop those between the pair that is in use and the newest */
@@ -145,6 +157,7 @@ struct store_call {
     uint32_t rings_count;
     struct store_notes changes, datagrams;
     bool has_lost_changes, has_lost_majority, must_initialize;
+    uint32_t doubts, gaps;     /* the alarms that this input accounts for */
     bool has_tentative_tokens; /* the node has yet to choose its ranges, so these rings lack them */
     struct store_unlisted *unlisted;
 

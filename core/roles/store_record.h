@@ -14,6 +14,12 @@ static inline void store_link_wake(struct store_link *link) {
     subscription_signal(link->events);
 }
 
+/* Raises one of the link's alarms. */
+static inline void store_link_alarm(struct store_link *link, _Atomic uint32_t *alarm) {
+    atomic_fetch_add_explicit(alarm, 1, memory_order_relaxed);
+    store_link_wake(link);
+}
+
 /* Returns false once the node has left, or has lost its name. */
 bool store_record_may_change(const struct henge_node *node);
 /* Updates the record from the links, of which there must be one. */

@@ -1,12 +1,21 @@
-/* core/roles/store_watch.h - notices a store that has stopped polling, as when its disk hangs, and
- * says so in the node's record. The node keeps answering probes meanwhile, and the store's last
- * marker keeps claiming its data, so nothing else would show that this copy is unusable.
+/* core/roles/store_watch.h - notices what a store cannot, because it may not be polling.
  *
- * It affects health and the stop check, but no route. Gossip thread only. */
+ * If the store stops polling, as when its disk hangs, the node's record says so. The node keeps
+ * answering probes meanwhile, and the store's last marker keeps claiming its data, so nothing else
+ * would show that this copy is unusable. That affects health and the stop check, but no route.
+ *
+ * If the node loses its majority, is absent or is paused, that raises the store's alarms
+ * (store_link_types.h). Gossip thread only. */
 #ifndef CORE_ROLES_STORE_WATCH_H
 #define CORE_ROLES_STORE_WATCH_H
 
-#include "henge/node.h"
+#include "core/roles/store_link_types.h"
+
+/* What has happened to the node so far raises no alarm for this link. */
+void store_watch_begin(const struct henge_node *node, struct store_link *link);
+/* Call it after each step of the node. It also wakes the stores if the node has gained a majority,
+ * which takes no event and no view. */
+void store_watch_node(const struct henge_node *node);
 
 /* Call it before each step of the node, which then spreads a change. Returns when it is next
  * due. */

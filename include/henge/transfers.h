@@ -279,8 +279,9 @@ HENGE_PUBLIC bool henge_transfers_view_has(const struct henge_transfers *transfe
 
 /* Returns whether no old version of a key in (after, until] can come back: this member and all
  * other owners are up and complete, none has a fetch in flight, no other disk that may be read
- * again has data there, and all that has been so for keep_ms. Always false without
- * has_quorum_writes.
+ * again has data there, and all that has been so for keep_ms. Time during which the process was
+ * paused, or did not poll for several seconds, starts that wait again. The answer is false for a
+ * view that no poll has seen yet, and always without has_quorum_writes.
  *
  * To drop a tombstone, first confirm that every owner stores it durably, and then call this. If it
  * returns true, all owners may drop it. Call it as you would henge_transfers_view_has. Any thread,
@@ -290,8 +291,10 @@ HENGE_PUBLIC bool henge_transfers_view_is_settled(const struct henge_transfers *
                                                   uint64_t until);
 
 /* Returns the state of this member's store as of the last henge_transfers_poll. Other members that
- * are down, and fetches of ranges that are already complete, do not affect it. Any thread, until
- * henge_transfers_destroy. [wait-free] */
+ * are down, and fetches of ranges that are already complete, do not affect it. With
+ * has_quorum_writes, it becomes CHECKING without a poll as soon as the node notices that it has
+ * lost its majority, was absent, or was paused for longer than the others tolerate. No range is
+ * complete then. Any thread, until henge_transfers_destroy. [wait-free] */
 HENGE_PUBLIC enum henge_transfers_state
 henge_transfers_get_state(const struct henge_transfers *transfers);
 
@@ -303,8 +306,9 @@ henge_transfers_get_state(const struct henge_transfers *transfers);
  * henge_transfers_initialize or, with has_quorum_writes, for a new store's ring. Use it to refuse
  * requests on the minority side of a partition. It is not a fence: it follows failure detection,
  * and the majority may change its ring first. With has_quorum_writes on all members, only the
- * owners count, as for henge_node_has_majority. Any thread, until henge_transfers_destroy.
- * [wait-free] */
+ * owners count, as for henge_node_has_majority. Once the node notices that it has lost its
+ * majority, was absent or was paused for long, the answer is false at least until the next poll.
+ * Any thread, until henge_transfers_destroy. [wait-free] */
 HENGE_PUBLIC bool henge_transfers_sees_majority(const struct henge_transfers *transfers);
 
 /* Returns how many members of the next ring are waited for, and writes the slots of the first

@@ -2,7 +2,11 @@
  * thread.
  *
  * The store's thread replaces an immutable copy of the set. Readers use it inside a read-side
- * critical section, so the gossip thread frees the old copy after a grace period (base/epoch.h). */
+ * critical section, so the gossip thread frees the old copy after a grace period (base/epoch.h).
+ *
+ * An engine whose disk hangs stops polling, but its workers still ask. So an answer stands only
+ * while the node has raised no alarm (store_link_types.h) that a poll has yet to act on. No answer
+ * expires by itself, because a slow disk in a healthy cluster must not stop reads. */
 #include "base/assert.h"
 #include "base/epoch.h"
 #include "core/node/views/view.h"
@@ -115,6 +119,18 @@ void complete_publish(struct henge_transfers *transfers) {
     transfers->published.at_ns = transfers->now_ns;
 }
 
+void complete_confirm(struct henge_transfers *transfers) {
+    struct published *published = &transfers->published;
+    /* Release: these pair with the loads in is_raised and henge_transfers_view_is_settled, whose
+     * callers then find what the poll has published. */
+    atomic_store_explicit(&published->doubts, transfers->progress.doubts, memory_order_release);
+    atomic_store_explicit(&published->gaps, transfers->progress.gaps, memory_order_release);
+    if (transfers->schedule.scanned_view != 0) {
+        atomic_store_explicit(&published->view, transfers->schedule.scanned_view,
+                              memory_order_release);
+    }
+}
+
 void complete_hand_over(struct henge_transfers *transfers, struct epoch_entry *remaining) {
     transfers->published.retired = remaining;
 }
@@ -138,6 +154,21 @@ void complete_destroy(struct henge_transfers *transfers) {
         transfers->published.retired = entry->next;
         release(entry);
     }
+}
+
+static bool is_raised(const _Atomic uint32_t *alarm, const _Atomic uint32_t *confirmed) {
+    /* Acquire: pairs with the stores in complete_confirm. */
+    const uint32_t count = atomic_load_explicit(confirmed, memory_order_acquire);
+    return atomic_load_explicit(alarm, memory_order_relaxed) != count && !MUTANT(ALARMS_AWAIT_POLL);
+}
+
+static bool has_doubts(const struct henge_transfers *transfers) {
+    return is_raised(&transfers->alarms.doubts, &transfers->published.doubts);
+}
+
+/* Without quorum writes, a copy stays complete in a minority, and no disk is ever checked. */
+static bool awaits_check(const struct henge_transfers *transfers) {
+    return transfers->has_quorum_writes && has_doubts(transfers);
 }
 
 static bool is_owner(const struct henge_transfers *transfers, const struct henge_view *view,
@@ -185,7 +216,8 @@ static bool is_still_complete(const struct henge_transfers *transfers,
 }
 
 bool henge_transfers_has(const struct henge_transfers *transfers, uint64_t after, uint64_t until) {
-    if (!ranges_have_interval(&transfers->holdings.complete, after, until)) {
+    if (awaits_check(transfers) ||
+        !ranges_have_interval(&transfers->holdings.complete, after, until)) {
         return false;
     }
     const struct henge_view *view;
@@ -197,6 +229,9 @@ bool henge_transfers_has(const struct henge_transfers *transfers, uint64_t after
 
 bool henge_transfers_view_has(const struct henge_transfers *transfers,
                               const struct henge_view *view, uint64_t after, uint64_t until) {
+    if (awaits_check(transfers)) {
+        return false;
+    }
     /* Acquire: pairs with the exchange in complete_publish. */
     const struct complete_set *set =
         atomic_load_explicit(&transfers->published.set, memory_order_acquire);
@@ -207,6 +242,11 @@ bool henge_transfers_view_has(const struct henge_transfers *transfers,
 bool henge_transfers_view_is_settled(const struct henge_transfers *transfers,
                                      const struct henge_view *view, uint64_t after,
                                      uint64_t until) {
+    /* Acquire: pairs with the store in complete_confirm. A newer view may show a fetch. */
+    if (view->number > atomic_load_explicit(&transfers->published.view, memory_order_acquire) ||
+        has_doubts(transfers) || is_raised(&transfers->alarms.gaps, &transfers->published.gaps)) {
+        return false;
+    }
     /* Acquire: pairs with the exchange in complete_publish. */
     const struct complete_set *set =
         atomic_load_explicit(&transfers->published.set, memory_order_acquire);
@@ -215,6 +255,13 @@ bool henge_transfers_view_is_settled(const struct henge_transfers *transfers,
 }
 
 enum henge_transfers_state henge_transfers_get_state(const struct henge_transfers *transfers) {
+    const bool is_in_doubt = awaits_check(transfers);
     /* Acquire: pairs with the store in complete_publish. */
-    return atomic_load_explicit(&transfers->published.state, memory_order_acquire);
+    const enum henge_transfers_state state =
+        atomic_load_explicit(&transfers->published.state, memory_order_acquire);
+    return is_in_doubt && state != HENGE_TRANSFERS_REFUSED ? HENGE_TRANSFERS_CHECKING : state;
+}
+
+bool henge_transfers_sees_majority(const struct henge_transfers *transfers) {
+    return !has_doubts(transfers) && sees_majority(transfers);
 }

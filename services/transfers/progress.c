@@ -95,6 +95,8 @@ static enum henge_status take_input(struct henge_transfers *transfers,
                                     struct store_call *input_out) {
     *input_out = (struct store_call){.operation = STORE_TAKE,
                                      .skips_rings = transfers->standby.is_on,
+                                     .doubts = transfers->progress.doubts,
+                                     .gaps = transfers->progress.gaps,
                                      .unlisted = &transfers->unlisted};
     if (!atomic_load_explicit(&transfers->link->has_input, memory_order_relaxed) &&
         !transfers->progress.must_retake && !transfers->roster.has_tentative_tokens &&
@@ -124,6 +126,12 @@ static enum henge_status apply_input(struct henge_transfers *transfers, struct s
     if (input->has_lost_majority && transfers->disk.is_covered && !transfers->creation.is_blank) {
         schedule_add(&transfers->schedule, CHORE_DOUBT_DISK);
     }
+    /* Only the time during which the store has watched the others counts as calm. */
+    if (input->gaps != transfers->progress.gaps && !MUTANT(UNWATCHED_TIME_IS_CALM)) {
+        settled_withdraw(transfers);
+    }
+    transfers->progress.doubts = input->doubts;
+    transfers->progress.gaps = input->gaps;
     react(transfers);
     has_memory = has_memory && debts_step(transfers);
     transfers->progress.may_fetch =
@@ -340,6 +348,8 @@ enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64
         complete_publish(transfers);
         *next_ns_out = now_ns + RECHECK_NS;
     }
+    roster_publish_majority(transfers); /* it may have been lost since the poll began */
+    complete_confirm(transfers);
     state_file_step(transfers);
     creation_report(transfers);
     give_output(transfers, rings_released);

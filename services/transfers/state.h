@@ -205,6 +205,9 @@ struct published {
     struct basis basis; /* of the last poll */
     _Atomic(struct complete_set *) set;
     _Atomic(enum henge_transfers_state) state;
+    /* What those two and sees_majority account for: the node's alarms, and the number of a view. */
+    _Atomic uint32_t doubts, gaps;
+    _Atomic uint64_t view;
     struct epoch_entry *retired;
     uint64_t at_ns;
 };
@@ -251,6 +254,7 @@ struct store_departure {
 struct progress {
     uint64_t polled_clock;  /* inquiries of later rounds have not been sent */
     uint64_t views_delayed; /* the node's counter */
+    uint32_t doubts, gaps;  /* the alarms that it has acted on */
     bool was_idle;          /* it had nothing to do */
     bool has_backlog;       /* the node could not send all of its datagrams */
     bool must_retake;       /* it ran out of memory */
@@ -270,7 +274,7 @@ struct henge_transfers {
     uint32_t replicas, fetches_max;
     uint32_t sources_needed; /* complete copies that together have every acknowledged write */
     uint64_t settle_ns;
-    bool maintains_arrived;
+    bool has_quorum_writes, maintains_arrived;
     bool is_open; /* henge_transfers_create has succeeded */
 
     uint64_t now_ns;                /* progress.c: of the last poll */
@@ -300,6 +304,7 @@ struct henge_transfers {
     struct settling settling;
     struct exchange exchange;
     struct published published;
+    struct store_alarms alarms; /* written by the gossip thread */
     struct saving saving;
     struct reports reports;
     struct announced announced;

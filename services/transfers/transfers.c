@@ -81,6 +81,7 @@ static enum henge_status attach(struct henge_transfers *transfers,
                               .role = transfers->role,
                               .name = options->name,
                               .events = transfers->events,
+                              .alarms = &transfers->alarms,
                               .is_empty = options->is_empty,
                               .awaits_data = transfers->env->config->ring_await_data != 0};
     const enum henge_status status = store_call(transfers, &call);
@@ -198,6 +199,7 @@ enum henge_status henge_transfers_create(struct henge_node *node,
         transfers->sources_needed =
             options.has_quorum_writes && options.replicas > 4 ? (options.replicas + 1) / 2 : 2;
         transfers->fetches_max = options.fetches_max;
+        transfers->has_quorum_writes = options.has_quorum_writes;
         transfers->maintains_arrived = options.maintains_arrived;
         transfers->settle_ns = options.settle_ms * NS_PER_MS;
         transfers->holdings = holdings_of(&transfers->memory, &transfers->schedule);
@@ -275,10 +277,6 @@ void henge_transfers_destroy(struct henge_transfers *transfers) {
 
 int henge_transfers_fd(const struct henge_transfers *transfers) {
     return henge_events_fd(transfers->events);
-}
-
-bool henge_transfers_sees_majority(const struct henge_transfers *transfers) {
-    return sees_majority(transfers);
 }
 
 /* Evaluates a ring that no poll has seen yet, using henge.arrived. */

@@ -362,6 +362,8 @@ uint64_t exchange_step(struct henge_transfers *transfers);
 /* complete.c */
 void complete_begin(struct henge_transfers *transfers);
 void complete_publish(struct henge_transfers *transfers);
+/* Call this at the end of a poll. Until then, any new alarm makes the answers negative. */
+void complete_confirm(struct henge_transfers *transfers);
 /* The node has taken the retired sets, except for `remaining`. */
 void complete_hand_over(struct henge_transfers *transfers, struct epoch_entry *remaining);
 void complete_verify(const struct henge_transfers *transfers);

@@ -222,6 +222,18 @@ enum henge_status host_start(int number) {
     return status;
 }
 
+void host_suspend(int host) {
+    hosts[host].is_cut_off = true;
+    app_loop_end(&hosts[host].runtime->loop);
+}
+
+void host_resume(int host) {
+    struct app_loop *loop = &hosts[host].runtime->loop;
+    hosts[host].is_cut_off = false;
+    loop->next = app_loop_switch(loop);
+    (void)app_loop_poll(loop, (hosts_now_ms() + 1) * NS_PER_MS);
+}
+
 enum henge_status host_join(int host, int seed, unsigned timeout_ms) {
     const char *seeds[] = {hosts[seed].config.bind};
     return henge_node_join(hosts[host].node, seeds, 1, timeout_ms);

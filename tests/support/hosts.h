@@ -45,6 +45,9 @@ enum henge_status host_start(int host);
 enum henge_status host_join(int host, int seed, unsigned timeout_ms);
 /* As a crash, unless it has left. */
 void host_stop(int host);
+/* Pauses the runtime. Make no call on its node until it has resumed. */
+void host_suspend(int host);
+void host_resume(int host);
 struct henge_stats host_stats(int host);
 
 /* Past the tap. */

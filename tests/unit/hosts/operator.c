@@ -218,16 +218,12 @@ void cut(unsigned left, unsigned right) {
 
 void suspend(int host) {
     suspended |= HOST(host);
-    hosts[host].is_cut_off = true;
-    app_loop_end(&hosts[host].runtime->loop);
+    host_suspend(host);
 }
 
 void resume(int host) {
-    struct app_loop *loop = &hosts[host].runtime->loop;
     suspended &= ~HOST(host);
-    hosts[host].is_cut_off = false;
-    loop->next = app_loop_switch(loop);
-    (void)app_loop_poll(loop, (hosts_now_ms() + 1) * NS_PER_MS);
+    host_resume(host);
 }
 
 /* Observations. */
