@@ -184,6 +184,26 @@ static enum henge_status embedded_open(struct embedded_admin *embedded, struct h
     return status;
 }
 
+static void embedded_close(struct embedded_admin *embedded) {
+    struct henge_admin *admin = &embedded->admin;
+    const struct henge_log *log = admin_log_bind(&embedded->log);
+    if (embedded->has_thread) {
+        (void)eventfd_write(embedded->stop_fd, 1);
+        pthread_join(embedded->thread, NULL);
+    }
+    (void)admin_stop(admin);
+    admin_detach(admin);
+    admin_close(admin, is_never_urgent);
+    application_destroy(admin->application);
+    admin_log_bind(log);
+    if (embedded->stop_fd >= 0) {
+        close(embedded->stop_fd);
+    }
+    explicit_bzero(&embedded->settings, sizeof(embedded->settings)); /* they have the key */
+    explicit_bzero(&admin->reload.in_force, sizeof(admin->reload.in_force));
+    free(embedded);
+}
+
 enum henge_status henge_admin_open(struct henge_node *node, const struct henge_config *config,
                                    const struct henge_admin_options *given,
                                    struct henge_admin **admin_out, char *reason_out,
@@ -207,7 +227,7 @@ enum henge_status henge_admin_open(struct henge_node *node, const struct henge_c
     }
     *admin_out = status == HENGE_OK ? &embedded->admin : NULL;
     if (status != HENGE_OK && embedded != NULL) {
-        henge_admin_close(&embedded->admin);
+        embedded_close(embedded);
     }
     status = status == HENGE_EMPTY ? HENGE_OK : status;
     if (reason_out != NULL && reason_bytes > 0) {
@@ -220,25 +240,9 @@ enum henge_status henge_admin_open(struct henge_node *node, const struct henge_c
 void henge_admin_close(struct henge_admin *admin) {
     struct embedded_admin *embedded = (struct embedded_admin *)admin;
     /* A forked child has none of the threads, and the socket file is its parent's. */
-    if (admin == NULL || embedded->pid != getpid()) {
-        return;
+    if (admin != NULL && embedded->pid == getpid()) {
+        embedded_close(embedded);
     }
-    const struct henge_log *log = admin_log_bind(&embedded->log);
-    if (embedded->has_thread) {
-        (void)eventfd_write(embedded->stop_fd, 1);
-        pthread_join(embedded->thread, NULL);
-    }
-    (void)admin_stop(admin);
-    admin_detach(admin);
-    admin_close(admin, is_never_urgent);
-    application_destroy(admin->application);
-    admin_log_bind(log);
-    if (embedded->stop_fd >= 0) {
-        close(embedded->stop_fd);
-    }
-    explicit_bzero(&embedded->settings, sizeof(embedded->settings)); /* they have the key */
-    explicit_bzero(&admin->reload.in_force, sizeof(admin->reload.in_force));
-    free(embedded);
 }
 
 const char *henge_admin_control(const struct henge_admin *admin) {
