@@ -36,7 +36,8 @@
  *     evict       name, [if_dead true]
  *     drain       [force]
  *     activate
- *     init
+ *     init                                    an error may have "already_exists":true, as may
+ *                                             that of a topology change of the kind init
  *     config                                  the settings in force, and where they came from
  *     reload                                  reads the settings again: henged/reload.h
  *     keys                                    the fingerprints of the keys

@@ -1,11 +1,21 @@
 /* transfers_init.c - see transfers_init.h. */
 #include "admin/requests/transfers_init.h"
+#include "admin/common/json_tools.h"
 #include "admin/control/protocol.h"
 #include "admin/requests/node_changes.h"
 
 #include <henge/transfers.h>
 
 enum { POLL_WAIT_MS = 5000 };
+
+static json_t *already_exists(void) {
+    json_t *error =
+        control_error(henge_status_text(HENGE_REFUSED),
+                      "init: the store already exists, so nothing has changed. New members "
+                      "join it by themselves; if keys are unavailable, see 'henge status'");
+    json_put_bool(error, "already_exists", true);
+    return error;
+}
 
 json_t *transfers_init_command(struct worker_context *context, const json_t *request) {
     (void)request;
@@ -16,9 +26,7 @@ json_t *transfers_init_command(struct worker_context *context, const json_t *req
     case HENGE_OK:
         return change_done(context->node);
     case HENGE_REFUSED:
-        return control_error(text,
-                             "init: the store already exists, so nothing has changed. New members "
-                             "join it by themselves; if keys are unavailable, see 'henge status'");
+        return already_exists();
     case HENGE_NOT_FOUND:
         return control_error(text,
                              "init: %s has no store that uses transfers; run this on a member of "

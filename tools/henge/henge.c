@@ -31,7 +31,7 @@ static const struct verb verbs[] = {
     {"ring", "[plan]", "show each member's share, or preview a change", verb_ring},
 
     {"join", "ADDRESS...", "join a cluster through any of its members", verb_change},
-    {"init", "", "initialize a new store, once, on any one member", verb_change},
+    {"init", "", "initialize a new store, once, on any one member", verb_init},
     {"leave", "", "leave the cluster without stopping the daemon", verb_change},
     {"drain", "", "announce that this node is about to leave", verb_change},
     {"activate", "", "cancel a drain", verb_change},

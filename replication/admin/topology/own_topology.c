@@ -215,6 +215,7 @@ json_t *own_topology_summary(struct own_topology *own, bool is_managed) {
 struct change_list {
     struct henge_change changes[CONTROL_CHANGES_MAX];
     size_t count;
+    bool is_init;
 };
 
 static bool kind_parse(const char *text, enum henge_change_kind *kind_out) {
@@ -263,12 +264,22 @@ static json_t *changes_parse(const json_t *request, struct change_list *list) {
         }
         change->weight = change->kind == HENGE_CHANGE_WEIGHT ? (uint32_t)weight : 0;
     }
+    list->is_init = list->count == 1 && list->changes[0].kind == HENGE_CHANGE_INIT;
     return NULL;
 }
 
 static json_t *failure(enum henge_status status, const char *reason) {
     const char *text = henge_status_text(status);
     return control_error(text, "%s", reason[0] != '\0' ? reason : text);
+}
+
+/* Marks the refusal of an init on a member that has a topology, which is at this epoch. */
+static json_t *init_failure(enum henge_status status, const char *reason, uint64_t epoch) {
+    json_t *error = failure(status, reason);
+    if (status == HENGE_REFUSED && epoch != 0) {
+        json_put_bool(error, "already_exists", true);
+    }
+    return error;
 }
 
 /* What the operator must still do after a change that succeeds. */
@@ -295,9 +306,10 @@ static json_t *plan_reply(struct own_topology *own, const struct change_list *li
         status = henge_topology_plan_view(own->topology, view, list->changes, list->count, &plan,
                                           reason, sizeof(reason));
     }
+    const uint64_t epoch = henge_view_epoch(view);
     henge_view_unpin(view);
     if (status != HENGE_OK) {
-        return failure(status, reason);
+        return list->is_init ? init_failure(status, reason, epoch) : failure(status, reason);
     }
     return json_pack("{sI s{sI sI sf sI sf sf sb} so}", "epoch", (json_int_t)plan.epoch, "plan",
                      "epoch", (json_int_t)plan.epoch, "ranges", (json_int_t)plan.ranges, "copies",
@@ -358,6 +370,7 @@ static json_t *change_start(struct own_topology *own, uint64_t client, const jso
               text != NULL ? text : "topology change");
     free(text);
     own->client = client;
+    own->is_init = list.is_init;
     own->due_ms = 0;
     return NULL;
 }
@@ -388,8 +401,11 @@ static json_t *change_end(struct own_topology *own, const struct henge_topology_
     own->reply = NULL;
     own->change_id = 0;
     if (event->status != HENGE_OK) {
+        struct henge_topology_status now = {.size_bytes = sizeof(now)};
+        henge_topology_status(own->topology, &now);
         json_decref(reply);
-        reply = failure(event->status, event->reason);
+        reply = own->is_init ? init_failure(event->status, event->reason, now.epoch)
+                             : failure(event->status, event->reason);
         admin_log(HENGE_LOG_WARN, "topology change: %s", json_text(reply, "error", "failed"));
         return reply;
     }

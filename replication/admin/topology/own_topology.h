@@ -29,6 +29,7 @@ struct own_topology {
     uint64_t client;
     json_t *reply;
     uint64_t change_id; /* 0: there is none */
+    bool is_init;
 };
 
 /* Takes over `topology`, unless it is an application's. It may be NULL. */

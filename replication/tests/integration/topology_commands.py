@@ -106,10 +106,15 @@ class TopologyTest(DaemonTest):
         for name in ["n3", "watcher"]:
             self.assertIn("n1, n2", self.fails(name, "topology", "init"))
         self.assertIn("remote = change", self.fails("n3", "--on", "n1", "topology", "init"))
-        self.assertEqual(self.json("n3", "--on", "n2", "topology", "init")["epoch"], 1)
+        created = self.json("n3", "--on", "n2", "topology", "init", "--if-not-exists")
+        self.assertEqual((created["epoch"], created["already_exists"]), (1, False))
         self.start("late")  # it has a weight, but must not join without the setting
         self.settle(*self.daemons)
-        self.fails("n1", "topology", "init")
+        for flags in [], ["--dry-run"]:
+            self.assertIn("already initialized",
+                          self.fails("n1", "topology", "init", *flags, code=3))
+        self.assertEqual(self.json("n3", "--on", "n2", "topology", "init", "--if-not-exists"),
+                         {"already_exists": True})
         self.kill("n3")
         for name in ["n1", "watcher", "late"]:
             self.until("n3 is down", lambda: self.show(name)["down_members"] == ["n3"])
@@ -317,7 +322,7 @@ class TopologyTest(DaemonTest):
         self.condition("n2", "store_unusable", "wiped")
         epoch = self.show()["epoch"]
         self.kill("n3")
-        self.fails("n1", "topology", "init")
+        self.assertIn("wiped", self.fails("n1", "topology", "init", code=3))
         self.assertIn("n3", self.fails("n1", "topology", "recover", "--timeout", "3"))
         self.assertFalse(os.path.exists(self.path("store")))
         self.assertGreater(self.json("n1", "topology", "recover", "--lost", "n3")["epoch"],

@@ -89,7 +89,8 @@ static const struct change {
     {"init", NOTHING,
      "Converts the cluster to a managed topology, with the current ring as the first epoch. No "
      "data moves, unless this daemon has topology.placement = partitions, which also starts 'henge topology partition'. Every member that owns keys must be alive and have topology.store set. This "
-     "cannot be undone."},
+     "cannot be undone.\vIt is never safe in a boot script, even with --if-not-exists: members that "
+     "have lost their disks and their topology store would form a second, empty cluster.\n\n" COMMAND_EXISTS_DOC},
     {"partition", NOTHING,
      "Converts the placement from a ring to partitions, while the cluster keeps serving. Most of "
      "the data moves, and members store both their old and their new ranges meanwhile; --dry-run shows how "
@@ -144,7 +145,7 @@ struct change_input {
     const struct change *change;
     json_t *request, *changes;
     char text[256]; /* "replace n2 n6", for the reply */
-    bool is_dry_run, is_confirmed, declares_lost;
+    bool is_dry_run, is_confirmed, declares_lost, may_exist;
 };
 
 static void text_append(struct change_input *input, const char *word) {
@@ -191,6 +192,9 @@ static error_t change_parse(int key, char *argument, struct argp_state *state) {
     switch (key) {
     case 'n':
         input->is_dry_run = true;
+        return 0;
+    case 'i':
+        input->may_exist = true;
         return 0;
     case 'y':
         input->is_confirmed = true;
@@ -273,30 +277,41 @@ static bool may_declare_lost(const struct change_input *input) {
            (isatty(STDIN_FILENO) ? loss_confirm(input) : command_confirm(LOST_QUESTION));
 }
 
-static int topology_change(int argc, char **argv) {
+static void change_read(int argc, char **argv, struct change_input *input) {
     static const struct argp_option lost = {
         "lost", 'l', "NAME", 0, "A member that is gone for good; may be repeated", 0};
     static const struct argp_option empty = {
         "empty", 'E', NULL, 0, "Every member that has an empty disk", 0};
-    const char *kind = argv[0] + strlen(command_hooks.topology.group);
-    const bool is_lost = strcmp(kind, "lost") == 0;
+    static const struct argp_option yes = {"yes", 'y', NULL, 0, "Do not ask for confirmation", 0};
+    static const struct argp_option if_not_exists = {
+        "if-not-exists", 'i', NULL, 0, "Succeed if the topology already exists", 0};
+    const struct change *change = input->change;
+    const bool is_init = strcmp(change->kind, "init") == 0;
+    const bool is_lost = strcmp(change->kind, "lost") == 0;
+    const bool may_lose = is_lost || strcmp(change->kind, "recover") == 0;
     const struct argp_option options[] = {
         is_lost ? empty : lost,
-        {"yes", 'y', NULL, 0, "Do not ask for confirmation", 0},
+        is_init ? if_not_exists : yes,
         {"dry-run", 'n', NULL, 0, "Only check the change, and show how much data would move", 0},
         {"if-epoch", 'e', "N", 0, "Fail unless the current epoch is N", 0},
         {"timeout", 't', "SECONDS", 0, "Give up after this long (1 to 60; default 10)", 0},
         {0}};
-    const struct change *change = changes;
-    while (strcmp(change->kind, kind) != 0) {
-        change++;
-    }
-    const struct argp argp = {.options =
-                                  is_lost || strcmp(kind, "recover") == 0 ? options : options + 2,
+    const struct argp argp = {.options = options + (may_lose  ? 0
+                                                    : is_init ? 1
+                                                              : 2),
                               .parser = change_parse,
                               .args_doc = argument_texts[change->arguments],
                               .doc = change->doc,
                               .children = common_options_child};
+    command_parse(&argp, argc, argv, input);
+}
+
+static int topology_change(int argc, char **argv) {
+    const char *kind = argv[0] + strlen(command_hooks.topology.group);
+    const struct change *change = changes;
+    while (strcmp(change->kind, kind) != 0) {
+        change++;
+    }
     struct change_input input = {
         .change = change, .request = json_object(), .changes = json_array()};
     json_put(input.request, "changes", input.changes);
@@ -305,20 +320,23 @@ static int topology_change(int argc, char **argv) {
     if (change->arguments == NOTHING) {
         (void)json_array_append_new(input.changes, json_pack("{ss}", "kind", change->kind));
     }
-    command_parse(&argp, argc, argv, &input);
+    change_read(argc, argv, &input);
     if (input.declares_lost && !input.is_dry_run && !may_declare_lost(&input)) {
         json_decref(input.request);
         return command_fail("canceled: nothing was changed");
     }
     json_put_text(input.request, "verb", input.is_dry_run ? "topology plan" : "topology change");
-    json_t *reply = command_ask(input.request, ANSWER_MS);
+    int code = COMMAND_FAILURE;
+    json_t *reply = strcmp(kind, "init") == 0
+                        ? command_ask_to_create(input.request, ANSWER_MS, input.may_exist, &code)
+                        : command_ask(input.request, ANSWER_MS);
     if (reply == NULL) {
-        return COMMAND_FAILURE;
+        return code;
     }
     json_put_text(reply, "request", input.text);
     json_put_bool(reply, "dry_run", input.is_dry_run);
     json_put_bool(reply, "declares_lost", input.declares_lost);
-    const int code = command_show(reply, show_topology_change);
+    code = command_show(reply, show_topology_change);
     json_decref(reply);
     return code;
 }

@@ -5,6 +5,7 @@ an acknowledged write or return a deleted key, and in the end each key has exact
 Usage: maintenance.py EXAMPLE [--long]
 
 --long has more keys, the default probe period, and two rounds that also include rollouts."""
+import json
 import os
 import shutil
 import signal
@@ -31,10 +32,13 @@ def initialize(members):
         until(lambda: member.henge("wait", "--alive", len(members)).returncode and "not all alive")
         until(lambda: "henge init" not in member.henge("status").stdout and "no advice")
         assert not member.is_ready() and request(member.host, "GET", "key")[0] == 503
-    members[1].command("init")
+    assert json.loads(members[1].command("init", "--json"))["already_exists"] is False
     settle(members)
     again = members[0].henge("init")
-    assert again.returncode == 1 and "already exists" in again.stderr, again.stderr
+    assert again.returncode == 3 and "already exists" in again.stderr, again.stderr
+    again = members[0].henge("init", "--json")
+    assert again.returncode == 3 and json.loads(again.stdout) == {"already_exists": True}, again
+    assert "already exists" in members[0].command("init", "--if-not-exists")
 
 
 def kill_one_and_restart_another(members, clients):

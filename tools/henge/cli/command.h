@@ -14,7 +14,7 @@
 #include <limits.h>
 #include <stdio.h>
 
-enum { COMMAND_OK = 0, COMMAND_FAILURE = 1, COMMAND_USAGE = 2 };
+enum { COMMAND_OK = 0, COMMAND_FAILURE = 1, COMMAND_USAGE = 2, COMMAND_EXISTS = 3 };
 
 /* The options that stand before or after any command. */
 extern struct common_options {
@@ -64,6 +64,16 @@ enum { COMMAND_CHANGE_MS = 90000 };
 /* Sends the request, which it takes over, and returns the reply without its "ok". NULL after an
  * error message. */
 json_t *command_ask(json_t *request, unsigned timeout_ms);
+
+/* command_ask for a request that creates a store or a topology. If there is no reply to show, it
+ * has printed the outcome, returns NULL, and sets the exit code. That is COMMAND_EXISTS if the
+ * object already exists, or COMMAND_OK if it also `may_exist`. */
+json_t *command_ask_to_create(json_t *request, unsigned timeout_ms, bool may_exist, int *code_out);
+
+/* For the help of such a command. */
+#define COMMAND_EXISTS_DOC                                                                         \
+    "Exit codes: 0 initialized, 3 it already exists (0 with --if-not-exists), 1 failure, 2 usage " \
+    "error. With --json, the field \"already_exists\" tells the first two apart."
 
 /* status.c: asks for all that admin/common/health.h judges, and returns its document. NULL after an
  * error message. */

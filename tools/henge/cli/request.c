@@ -36,7 +36,8 @@ static void refusal_print(const json_t *reply) {
     }
 }
 
-json_t *command_ask(json_t *request, unsigned timeout_ms) {
+/* Returns the reply, even if it is an error. NULL after an error message. */
+static json_t *exchange(json_t *request, unsigned timeout_ms) {
     struct reason reason;
     if (!command_find_daemon()) {
         json_decref(request);
@@ -52,12 +53,50 @@ json_t *command_ask(json_t *request, unsigned timeout_ms) {
     if (!common_options.as_json) {
         utf8_make_printable(reply);
     }
-    if (!json_flag(reply, "ok")) {
+    return reply;
+}
+
+/* Takes over the result of `exchange`, and returns that of command_ask. */
+static json_t *accept_reply(json_t *reply) {
+    if (reply != NULL && !json_flag(reply, "ok")) {
         refusal_print(reply);
         json_decref(reply);
         return NULL;
     }
     (void)json_object_del(reply, "ok");
+    return reply;
+}
+
+json_t *command_ask(json_t *request, unsigned timeout_ms) {
+    return accept_reply(exchange(request, timeout_ms));
+}
+
+static int report_existence(const json_t *refusal, bool may_exist) {
+    int code = COMMAND_OK;
+    if (common_options.as_json) {
+        json_t *document = json_pack("{sb}", "already_exists", true);
+        code = command_print_json(document);
+        json_decref(document);
+    } else if (may_exist) {
+        puts(json_text(refusal, "error", "it already exists"));
+    } else {
+        refusal_print(refusal);
+    }
+    return code == COMMAND_OK && !may_exist ? COMMAND_EXISTS : code;
+}
+
+json_t *command_ask_to_create(json_t *request, unsigned timeout_ms, bool may_exist, int *code_out) {
+    json_t *reply = exchange(request, timeout_ms);
+    if (json_flag(reply, "already_exists")) {
+        *code_out = report_existence(reply, may_exist);
+        json_decref(reply);
+        return nullptr;
+    }
+    *code_out = COMMAND_FAILURE;
+    reply = accept_reply(reply);
+    if (reply != nullptr) {
+        json_put_bool(reply, "already_exists", false);
+    }
     return reply;
 }
 

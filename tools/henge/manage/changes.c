@@ -1,5 +1,5 @@
 /* changes.c - the commands that change the daemon's node or its membership, or send a message to
- * all members: join, init, leave, the four set- commands, broadcast, drain and activate. Each
+ * all members: join, leave, the four set- commands, broadcast, drain and activate. Each
  * row of the table describes one command's arguments and output. */
 #include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
@@ -121,12 +121,6 @@ static const struct change {
      "has joined",
      "Joins a cluster through any of the given members, and blocks until the join "
      "completes or times out."},
-    {"init", NULL, NULL, NULL, false, "has initialized the store",
-     "Initializes the store of a new cluster whose storage engine uses transfers. Run it once, on "
-     "any one member; until then, no key is available. Keys that the members already have are "
-     "kept. It fails, and changes nothing, if a known member belongs to a store. Never run it "
-     "when you add or replace members, because one that cannot reach the others would begin a "
-     "second store. For a managed topology, see 'henge topology init'."},
     {"leave", NULL, NULL, NULL, true, "has left",
      "Leaves the cluster gracefully. The daemon keeps running, and can rejoin with "
      "'henge join'."},
