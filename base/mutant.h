@@ -165,6 +165,9 @@ enum mutant {
     MUTANT_DATA_DIR_OPTIONAL,
     MUTANT_DIRECTORY_SHARED,
     MUTANT_RENAMED_DISK_ACCEPTED,
+    /* Data that has gone back in time; tests/unit/transfers/test_data_version.c. */
+    MUTANT_DATA_VERSION_IGNORED,
+    MUTANT_DATA_VERSION_KEPT,
     /* Dead members that hold nothing; tests/unit/transfers/test_votes.c. */
     MUTANT_DEAD_JOINER_KEPT,
     MUTANT_JOINER_REMOVED_IN_OUTAGE,

@@ -127,6 +127,11 @@ struct henge_transfers_options {
      * every member then gossips after every ring change. Otherwise the value may be 0. */
     bool maintains_arrived;
     uint8_t unused[5]; /* 0 */
+    /* With has_quorum_writes: the current value of the number that the engine reports with
+     * henge_transfers_committed. If that has been higher in an earlier run, the data has gone back
+     * in time, and is refused unless is_empty or is_restored is set. 0: the engine has no such
+     * number, and henge forgets the one that it has saved. */
+    uint64_t data_version;
 };
 
 enum henge_transfer_event_type {
@@ -188,12 +193,13 @@ enum henge_transfers_state {
  *
  * HENGE_INVALID: an option is out of range, there is no data_dir although the store is not empty,
  * or has_quorum_writes lacks a setting. HENGE_CONFLICT: another node has transfers in data_dir,
- * that has only another member's state and is_restored is not set, or an earlier run was
- * HENGE_TRANSFERS_REFUSED; exit as for that. The call may first wait up to 5 s for the join, to
- * find out whether the node has to leave. HENGE_SYSTEM: data_dir cannot be read or locked. The log
- * explains any problem with a setting or the directory. HENGE_FULL: the node has 32 stores, or no
- * capacity for another reader, subscription or metadata pair. HENGE_UNSUPPORTED: the state in
- * data_dir is from a later release. HENGE_STOPPED, HENGE_NO_MEMORY.
+ * that has only another member's state and is_restored is not set, data_version has gone back, or
+ * an earlier run was HENGE_TRANSFERS_REFUSED; exit as for that. The call may first wait up to 5 s
+ * for the join, to find out whether the node has to leave. HENGE_SYSTEM: data_dir cannot be read or
+ * locked, or cannot be written to forget a data_version. The log explains any problem with a
+ * setting or the directory. HENGE_FULL: the node has 32 stores, or no capacity for another reader,
+ * subscription or metadata pair. HENGE_UNSUPPORTED: the state in data_dir is from a later release.
+ * HENGE_STOPPED, HENGE_NO_MEMORY.
  * [may block, for disk reads, and for the join and the leave before HENGE_CONFLICT] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_transfers_create(struct henge_node *node, const struct henge_transfers_options *options,
@@ -260,6 +266,17 @@ henge_transfers_find(struct henge_transfers *transfers, uint64_t id,
  * HENGE_NOT_FOUND: the fetch was cancelled. HENGE_NO_MEMORY: call it again. [non-blocking] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_transfers_arrived(struct henge_transfers *transfers, uint64_t id);
+
+/* Reports that the engine's data is durable up to this version, which is any number that grows with
+ * its commits. henge saves the highest every ten seconds and in henge_transfers_destroy, and
+ * compares it with data_version at the next start. So it notices a database that was restored
+ * without the rest of data_dir.
+ *
+ * Keep the number in the data, and report it only once it has been synced: no crash, compaction or
+ * DELETE may lower it. Has no effect without has_quorum_writes. Any thread, until
+ * henge_transfers_destroy. [non-blocking] */
+HENGE_PUBLIC void henge_transfers_committed(struct henge_transfers *transfers,
+                                            uint64_t data_version);
 
 /* Returns whether this member owns and has all keys whose hashes are in (after, until], as of the
  * last henge_transfers_poll or henge_transfers_arrived. If the node has since seen changes that may

@@ -133,6 +133,8 @@ struct disk_counter {
     uint64_t saved;         /* the disk has at least this value */
     uint64_t synced;        /* the same, once this process has made it durable; until then 0 */
     uint64_t outdated_disk; /* the identity under which a witness has seen a higher value, or 0 */
+    uint64_t data_version;  /* the engine's, as saved; 0: none */
+    _Atomic uint64_t committed; /* the highest that the engine has reported in this run */
     uint64_t sync_ns, report_ns;
     uint32_t reports; /* selects the next witness */
     bool has_unsaved_reports, has_failed;

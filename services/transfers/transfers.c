@@ -144,8 +144,8 @@ static enum henge_status state_create(struct henge_transfers *transfers,
     enum henge_status status = state_file_load(transfers, options, own_generation(transfers));
     if (status == HENGE_CONFLICT) {
         report_refusal(transfers);
-    } else if (status == HENGE_OK && options->has_quorum_writes) {
-        status = disk_counter_load(transfers);
+    } else if (status == HENGE_OK) {
+        status = disk_counter_load(transfers, options);
     }
     creation_begin(transfers, options);
     complete_begin(transfers);
@@ -168,6 +168,9 @@ static enum henge_status open(struct henge_transfers *transfers,
     }
     if (status == HENGE_OK) {
         status = attach(transfers, options);
+    }
+    if (status == HENGE_OK) {
+        status = disk_counter_check_data(transfers, options);
     }
     if (status == HENGE_OK) {
         status = state_create(transfers, options);

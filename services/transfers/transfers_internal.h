@@ -180,8 +180,13 @@ void witness_testify(struct henge_transfers *transfers, const struct store_peer 
                      const struct store_header *header, const struct store_entry *entry);
 
 /* disk_counter.c */
+/* Returns HENGE_CONFLICT, after reporting it, if the engine's data has gone back in time. Call this
+ * before anything is written to data_dir. Otherwise it fails like disk_counter_load. */
+enum henge_status disk_counter_check_data(struct henge_transfers *transfers,
+                                          const struct henge_transfers_options *options);
 /* Call this after the state file has been loaded. Fails with HENGE_SYSTEM or HENGE_NO_MEMORY. */
-enum henge_status disk_counter_load(struct henge_transfers *transfers);
+enum henge_status disk_counter_load(struct henge_transfers *transfers,
+                                    const struct henge_transfers_options *options);
 /* A witness has seen this value on this store's disk. */
 void disk_counter_take_evidence(struct henge_transfers *transfers, uint64_t value);
 void disk_counter_receive(struct henge_transfers *transfers, struct store_peer *sender,

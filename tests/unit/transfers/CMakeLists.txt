@@ -21,7 +21,7 @@ henge_unit_test(test_state_file TIER ci
 target_compile_definitions(test_state_file
     PRIVATE STATE_VECTORS="${PROJECT_SOURCE_DIR}/tests/vectors/state_file")
 set(quorum_sources test_creation.c test_departures.c test_directories.c test_usable_copies.c
-    test_cost.c test_alarms.c
+    test_cost.c test_alarms.c test_data_version.c
     test_old_disks.c test_quorum_writes.c test_retirement.c test_tidiness.c test_votes.c stores.c
     ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
 henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transfers simulation)
@@ -66,6 +66,8 @@ if(HENGE_SANITIZE STREQUAL "")
     henge_mutant_test(quorum DATA_DIR_OPTIONAL directories/only_a_store)
     henge_mutant_test(quorum DIRECTORY_SHARED directories/a_second_node)
     henge_mutant_test(quorum RENAMED_DISK_ACCEPTED directories/a_renamed_disk)
+    henge_mutant_test(quorum DATA_VERSION_IGNORED data_version/older_data_is_refused)
+    henge_mutant_test(quorum DATA_VERSION_KEPT data_version/a_start_that_begins)
     henge_mutant_test(quorum DEAD_JOINER_KEPT votes/a_dead_joiner)
     henge_mutant_test(quorum JOINER_REMOVED_IN_OUTAGE votes/a_joiner_stays)
     henge_mutant_test(quorum RETIRED_MEMBER_VOTES votes/a_retired_member)

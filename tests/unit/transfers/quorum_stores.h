@@ -65,6 +65,13 @@ static inline void restart(int host, int seed) {
     start_with_disk(host, seed);
 }
 
+/* Stops the host as a power failure would, so that it saves nothing more. */
+static inline void crash(int host) {
+    stores_copy_files(host, "", "crashed-");
+    stores_stop(host);
+    stores_copy_files(host, "crashed-", "");
+}
+
 /* Restarts every host below `count` that runs. */
 static inline void cut_power(int count) {
     bool was_up[HOSTS_MAX];

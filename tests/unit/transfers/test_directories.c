@@ -107,13 +107,6 @@ Test(directories, a_renamed_disk_is_refused_until_it_is_declared_restored) {
 
 /* --- Snapshots --- */
 
-/* Stops the host as a power failure would, so that it saves nothing more. */
-static void crash(int host) {
-    stores_copy_files(host, "", "crashed-");
-    stores_stop(host);
-    stores_copy_files(host, "crashed-", "");
-}
-
 static void form_and_take_snapshot(int count, int host) {
     set_removal_delay(LONG_DELAY);
     form(count);
