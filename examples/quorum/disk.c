@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
+#include <time.h>
 
 enum { PAGE_BYTES = 256 * 1024 };
 
@@ -220,7 +221,8 @@ void disk_erase_span(const struct disk *disk, MDB_txn *txn, struct span span) {
 
 /* --- The whole database --- */
 
-/* It is shorter than a hash, so it sorts before every record. */
+/* It is shorter than a hash, so it sorts before every record. Its value is the big-endian data
+ * version. LMDB's transaction ID would not do, because a compacting copy resets it. */
 static MDB_val used_mark = {.mv_size = 1, .mv_data = ""};
 
 size_t disk_count(const struct disk *disk) {
@@ -238,8 +240,37 @@ bool disk_is_new(const struct disk *disk) {
     return stat.ms_entries == 0;
 }
 
+/* A database without a version counts as older than any that has one. */
+static uint64_t read_data_version(const struct disk *disk, MDB_txn *txn) {
+    const struct slice mark = find(disk, txn, used_mark);
+    uint64_t version = htobe64(1);
+    if (mark.size == sizeof(version)) {
+        memcpy(&version, mark.bytes, sizeof(version));
+    }
+    return be64toh(version);
+}
+
+uint64_t disk_data_version(const struct disk *disk) {
+    MDB_txn *txn = begin(disk, MDB_RDONLY);
+    const uint64_t version = read_data_version(disk, txn);
+    mdb_txn_abort(txn);
+    return version;
+}
+
+/* The version grows whatever the clock says. Following the clock also puts a new or restored
+ * database ahead of the backups of its predecessor. */
+uint64_t disk_advance(const struct disk *disk, MDB_txn *txn) {
+    const uint64_t previous = read_data_version(disk, txn);
+    const uint64_t now_ms = (uint64_t)time(NULL) * 1000;
+    const uint64_t version = now_ms > previous ? now_ms : previous + 1;
+    uint64_t encoded = htobe64(version);
+    MDB_val value = {.mv_size = sizeof(encoded), .mv_data = &encoded};
+    check(mdb_put(txn, disk->table, &used_mark, &value, 0));
+    return version;
+}
+
 void disk_mark_used(const struct disk *disk) {
     MDB_txn *txn = disk_begin(disk);
-    check(mdb_put(txn, disk->table, &used_mark, &used_mark, 0));
+    disk_advance(disk, txn);
     disk_commit(txn);
 }

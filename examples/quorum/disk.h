@@ -33,6 +33,9 @@ void disk_close(struct disk *disk);
  * member that happens to have no keys from one that has lost them. */
 bool disk_is_new(const struct disk *disk);
 
+/* Returns a number that is lower in an older copy of the database: see disk_advance. */
+uint64_t disk_data_version(const struct disk *disk);
+
 /* Returns the number of records, including tombstones. */
 size_t disk_count(const struct disk *disk);
 
@@ -62,6 +65,9 @@ size_t disk_merge(const struct disk *disk, MDB_txn *txn, struct slice records);
 void disk_erase(const struct disk *disk, MDB_txn *txn, struct slice records);
 
 void disk_erase_span(const struct disk *disk, MDB_txn *txn, struct span span);
+
+/* Raises the data version, which also marks the database as used. Returns the new version. */
+uint64_t disk_advance(const struct disk *disk, MDB_txn *txn);
 
 /* Commits the mark in a separate transaction. */
 void disk_mark_used(const struct disk *disk);

@@ -242,8 +242,10 @@ int main(int argc, char **argv) {
      * write. That choice is the operator's. */
     if (store.ending == DISK_REFUSED) {
         errx(EXIT_FAILURE,
-             "the data_dir %s is refused, for the reason above. Start with an empty one, or with "
-             "--restored to merge its keys, including deleted ones",
+             "the data_dir %s is refused, for the reason above. It may have the only copy of "
+             "some writes, so do not erase it. If this member has newer data, put that back. "
+             "Otherwise move it aside and start with an empty one, or start with --restored to "
+             "merge its keys, including deleted ones",
              config.data_dir);
     }
     return EXIT_SUCCESS;

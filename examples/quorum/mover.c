@@ -18,7 +18,9 @@ struct henge_transfers *mover_create_transfers(const struct store *store) {
                                                     .keep_ms = KEEP_MS,
                                                     .is_empty = disk_is_new(&store->disk),
                                                     .is_restored = store->is_restored,
-                                                    .has_quorum_writes = true};
+                                                    .has_quorum_writes = true,
+                                                    .data_version =
+                                                        disk_data_version(&store->disk)};
     struct henge_transfers *transfers;
     const enum henge_status status = henge_transfers_create(store->node, &options, &transfers);
     if (status == HENGE_CONFLICT) {

@@ -5,6 +5,28 @@
  * the polls stop, and henge no longer counts on this copy. */
 #include "mover.h"
 
+enum { ADVANCE_INTERVAL_MS = 1000 };
+
+/* The last transaction that has raised the data version, and when the next one may. */
+struct advance {
+    size_t txn_id;
+    uint64_t due_ns;
+};
+
+/* The data version lets henge refuse a backup that is put in place of the database. Raising it in
+ * every commit would write more pages, so it follows the changes within about a second. */
+static void commit(struct store *store, MDB_txn *txn, struct advance *advance) {
+    const bool has_changed = mdb_txn_id(txn) != advance->txn_id + 1; /* empty commits use no ID */
+    const uint64_t now_ns = monotonic_ns();
+    uint64_t version = 0;
+    if (has_changed && now_ns >= advance->due_ns) {
+        *advance = (struct advance){mdb_txn_id(txn), now_ns + ADVANCE_INTERVAL_MS * NS_PER_MS};
+        version = disk_advance(&store->disk, txn);
+    }
+    disk_commit(txn);
+    henge_transfers_committed(store->transfers, version); /* which keeps the highest */
+}
+
 static void apply(const struct disk *disk, MDB_txn *txn, struct change *change) {
     const struct slice records = {change->records, change->size};
     if (change->kind == MERGE) {
@@ -29,7 +51,7 @@ static void hand_back(struct changes *group) {
 
 /* A DELETE must spare the writes that are accepted after it was taken. So the events are taken
  * inside the transaction, ahead of the writes. */
-static void commit_group(struct worker *worker, struct mover *mover) {
+static void commit_group(struct worker *worker, struct mover *mover, struct advance *advance) {
     const struct disk *disk = &worker->store->disk;
     struct changes group = {0};
 
@@ -40,18 +62,21 @@ static void commit_group(struct worker *worker, struct mover *mover) {
     for (struct change *change = group.first; change != NULL; change = change->next) {
         apply(disk, txn, change);
     }
-    disk_commit(txn);
+    commit(worker->store, txn, advance);
     hand_back(&group);
 }
 
 void writer_run(struct worker *worker) {
     struct store *store = worker->store;
     struct mover mover = {.worker = worker};
+    struct advance advance = {0};
     while (!store->is_closing || worker->rounds > 0) {
         const uint64_t poll_ns = mover_poll(&mover);
-        commit_group(worker, &mover);
+        commit_group(worker, &mover, &advance);
         const uint64_t fetch_ns = mover_continue(&mover);
         rpc_wait(worker, henge_transfers_fd(store->transfers),
                  fetch_ns < poll_ns ? fetch_ns : poll_ns);
     }
+    advance.due_ns = 0; /* the last changes get a version too */
+    commit(store, disk_begin(&store->disk), &advance);
 }

@@ -5,6 +5,7 @@ an acknowledged write or return a deleted key, and in the end each key has exact
 Usage: maintenance.py EXAMPLE [--long]
 
 --long has more keys, the default probe period, and two rounds that also include rollouts."""
+import ctypes
 import json
 import os
 import shutil
@@ -177,6 +178,38 @@ def check_lost_majority(members):
     settle(members)
 
 
+def check_old_database(members):
+    """A backup of only the database is refused, but a compacted copy of the current one is not."""
+    member = members[0]
+    database = f"{member.name}/data.mdb"
+    member.stop(signal.SIGTERM)
+    shutil.copy(database, "old.mdb")
+    member.start()
+    settle(members)
+    until(lambda: request(member.host, "PUT", "backup", b"new")[0] != 200 and "cannot write")
+    until(lambda: request(member.host, "DELETE", "backup")[0] != 200 and "cannot delete")
+    member.stop(signal.SIGTERM)
+    compact(member.name, "compacted")
+    shutil.copy("old.mdb", database)
+    member.start()
+    assert member.wait() == 1 and "gone back in time" in member.log()
+    assert member.name in members[1].owners()
+    shutil.copy("compacted/data.mdb", database)
+    member.start()
+    settle(members)
+
+
+def compact(source, target):
+    """Does what `mdb_copy -c` does, which resets the transaction ID."""
+    lmdb, env = ctypes.CDLL("liblmdb.so.0"), ctypes.c_void_p()
+    read_only, compacting = 0x20000, 1
+    os.mkdir(target)
+    assert lmdb.mdb_env_create(ctypes.byref(env)) == 0
+    assert lmdb.mdb_env_open(env, source.encode(), read_only, 0o600) == 0
+    assert lmdb.mdb_env_copy2(env, target.encode(), compacting) == 0
+    lmdb.mdb_env_close(env)
+
+
 def check_bad_requests(host):
     def status_of(text, is_cut_short=False):
         """Returns None if the server only closes the connection."""
@@ -227,6 +260,7 @@ def main():
     initialize(members[:3])
     assert "only 2 would remain" in members[0].henge("drain").stderr
     check_lost_majority(members[:3])
+    check_old_database(members[:3])
     for member in members[3:]:
         member.start()
     settle(members)
