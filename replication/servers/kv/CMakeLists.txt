@@ -5,9 +5,9 @@ if(NOT LMDB_FOUND)
     return()
 endif()
 
-add_executable(example_kv chain.c cluster.c disk.c engine.c export.c files.c handoff.c kv.c log.c
-    managed.c messages.c mode.c pages.c placement.c quorum.c record.c salvage.c space.c storage.c store.c
-    table.c tombstones.c totals.c tree.c worker.c)
+add_executable(example_kv chain.c cluster.c data_version.c disk.c engine.c export.c files.c
+    handoff.c kv.c log.c managed.c messages.c mode.c pages.c placement.c quorum.c
+    record.c salvage.c space.c storage.c store.c table.c tombstones.c totals.c tree.c worker.c)
 set_target_properties(example_kv PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/examples)
 target_link_libraries(example_kv PRIVATE server_frontend PkgConfig::LMDB)
 if(TARGET henge_jemalloc) # not with sanitizers

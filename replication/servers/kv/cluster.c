@@ -21,8 +21,8 @@ enum {
 };
 
 static const char disk_refused[] =
-    "the cluster has gone on without this member's data, which may have keys that were deleted "
-    "since; move the data_dir aside and start with an empty one, or, to merge its keys anyway, as "
+    "the cluster has gone on without this data, which may be outdated or have keys that were deleted "
+    "since; if this member has newer data, put that back; otherwise move the data_dir aside and start with an empty one, or, to merge its keys anyway, as "
     "when it is a backup, create a file named 'restored' in it";
 
 /* --- Ownership and timestamps --- */
@@ -205,6 +205,7 @@ static void mark_data_as_managed(struct store *store) {
 }
 
 static void gossip_turn(struct cluster *cluster, uint64_t now) {
+    data_version_turn(&cluster->data_version, &cluster->store, cluster->transfers, now);
     if (now >= cluster->transfers_ns) {
         cluster->is_over |=
             henge_transfers_poll(cluster->transfers, now, &cluster->transfers_ns) != HENGE_OK;
@@ -275,7 +276,9 @@ static bool open_transfers(struct cluster *cluster, const char *directory, char 
                                                     .settle_ms = SETTLE_MS,
                                                     .is_empty = cluster->store.state.bytes == 0,
                                                     .has_quorum_writes = true,
-                                                    .is_restored = unlink(restored) == 0};
+                                                    .is_restored = unlink(restored) == 0,
+                                                    .data_version =
+                                                        data_version_of(&cluster->store)};
     const enum henge_status status =
         henge_transfers_create(cluster->node, &options, &cluster->transfers);
     if (status == HENGE_CONFLICT) {

@@ -22,7 +22,7 @@
  *   writeback delay, typically 30 s), if it occurs before the next start. It looks like a torn
  *   write.
  * - An older copy of both files, or of kv.log alone if no checkpoint has finished since it was
- *   made, unless henge detects it (docs/replication/guarantees.md).
+ *   made, unless henge detects it (docs/replication/guarantees.md, and data_version.c).
  * - A matching pair of files from another process or cluster that has never had a managed topology.
  *   Gossip mode and `henge topology init` accept its records, and a member that joins later
  *   discards them. */

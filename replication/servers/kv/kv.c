@@ -97,7 +97,13 @@ static enum henge_status poll_member(void *self, uint32_t index, uint64_t now,
 }
 
 static void close_store(void *self) {
-    disk_close(&cluster_of(self)->store);
+    struct cluster *cluster = cluster_of(self);
+    if (cluster->transfers != NULL) {
+        data_version_close(&cluster->store, cluster->transfers);
+        henge_transfers_destroy(cluster->transfers);
+        cluster->transfers = NULL;
+    }
+    disk_close(&cluster->store);
 }
 
 /* --- Gossip mode --- */

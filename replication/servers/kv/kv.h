@@ -66,8 +66,8 @@ void record_append(struct buffer *out, uint64_t time, uint64_t writer, struct sl
 struct store_identity {
     uint64_t disk_id, refill_epoch; /* as in struct henge_storage_state */
     bool is_managed;                /* the data belongs to a managed topology */
-    bool uses_slots; /* it is indexed by slot_hash; fixed when the files are created */
-    char padding[6];
+    bool uses_slots;         /* it is indexed by slot_hash; fixed when the files are created */
+    uint8_t data_version[6]; /* little-endian; 0 until data_version.c has set it */
     /* The `unused` words of struct henge_storage_state. The files keep them apart from the other
      * fields, where earlier versions of kv ignore them. */
     uint64_t words[2];
@@ -322,6 +322,20 @@ struct tombstones {
 
 enum { OPERATION_BUCKETS = 4096 };
 
+/* --- data_version.c: lets henge refuse an older copy of the files, in gossip mode --- */
+struct data_version {
+    uint64_t batch;     /* of the store: the current version covers it, and is durable with it */
+    uint64_t rollbacks; /* store.rollbacks at the last turn */
+    uint64_t due_ns;    /* when it may be raised again */
+};
+
+uint64_t data_version_of(const struct store *store);
+/* Raises the version if the store has changed, and reports it once it is durable. */
+void data_version_turn(struct data_version *version, struct store *store,
+                       struct henge_transfers *transfers, uint64_t now);
+/* The same for a clean stop. It waits for the disk. */
+void data_version_close(struct store *store, struct henge_transfers *transfers);
+
 struct cluster {
     struct handoff handoff; /* must be first */
     struct henge_node *node;
@@ -336,6 +350,7 @@ struct cluster {
     /* Gossip mode: */
     const char *data_dir;
     struct tombstones tombstones;
+    struct data_version data_version;
     struct buffer held[2];       /* replies that await a batch of the store, by its parity */
     struct buffer ready, unsent; /* replies to this process; those that await the send queue */
     uint64_t rollbacks;          /* store.rollbacks when held replies were last released */

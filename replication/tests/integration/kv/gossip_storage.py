@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """gossip_storage.py PROGRAM: in gossip mode, a disk stays complete across a restart,
-one that was evicted is refused until the operator overrides that, and an empty one has no vote."""
+one that was evicted is refused until the operator overrides that, and an empty one has no vote.
+Data files that are restored without the rest of data_dir are refused."""
 import os
+import shutil
 import signal
 import sys
 import tempfile
@@ -57,6 +59,27 @@ def empty_disk(program, directory):
         until(lambda: complete.ask("set", "key", 3) != "OK" and "the write fails")
 
 
-for scenario in (old_disks, empty_disk):
+def old_data_files(program, directory):
+    def copy_files(source, target):
+        os.makedirs(target, exist_ok=True)
+        for name in "kv.lmdb", "kv.log":
+            shutil.copy(f"{source}/{name}", target)
+
+    with KvCluster(program, directory, **GOSSIP) as cluster:
+        first, down, restored = cluster.members
+        down.kill()  # so every acknowledged write is on the other two
+        for value in "old", "new":
+            until(lambda: first.ask("set", "key", value) != "OK" and "the write fails")
+            restored.stop(signal.SIGINT)
+            copy_files(restored.directory, f"{directory}/{value}")
+            if value == "new":
+                copy_files(f"{directory}/old", restored.directory)
+                restored.expect_refusal("gone back in time")
+                copy_files(f"{directory}/new", restored.directory)
+            restored.start()
+        until(lambda: (reply := first.ask("get", "key")) != "new" and f"the key is {reply}")
+
+
+for scenario in (old_disks, empty_disk, old_data_files):
     with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
         scenario(os.path.abspath(sys.argv[1]), scratch)
