@@ -161,7 +161,7 @@ def upgrade(member, program, members):
 
 
 def run_upgrade(program, released_program):
-    everyone = create(FileStore, released_program, 6, size=5)
+    everyone = create(FileStore, released_program, 6, size=4)
     members, joining = everyone[:4], everyone[4:]
     start(members, members[:1])
     wait_for_ring(members)
