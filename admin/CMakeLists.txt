@@ -49,7 +49,8 @@ henge_tool_parts(admin_requests
     requests/metrics_text.c requests/reload.c requests/remote.c
     requests/requests.c requests/gossip_stop.c requests/stop_request.c
     requests/member_stores.c
-    requests/transfers_drain.c requests/transfers_init.c requests/transfers_metric.c support/callback.c)
+    requests/transfers_drain.c requests/transfers_give_up.c
+    requests/transfers_init.c requests/transfers_metric.c support/callback.c)
 henge_without_replication(admin_requests requests/hooks_absent.c)
 henge_tool_parts(admin_server support/listen.c server.c support/web_page.c)
 henge_tool_parts(admin_interface admin.c)

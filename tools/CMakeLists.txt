@@ -11,7 +11,7 @@ henge_tool_parts(henge_command
     henge/inspect/lookup.c henge/inspect/members.c henge/inspect/status.c henge/inspect/top.c
     henge/inspect/top_screen.c henge/inspect/wait.c henge/keys/keygen.c henge/keys/keys.c
     henge/manage/changes.c henge/manage/config.c henge/manage/evict.c henge/manage/init.c
-    henge/manage/report_check.c
+    henge/manage/give_up.c henge/manage/report_check.c
     henge/programs.c
     henge/ring/ring.c henge/ring/ring_diff.c henge/ring/ring_plan.c
     henge/topology/topology_show.c henge/topology/ok_to_stop.c ../base/plain_text.c)

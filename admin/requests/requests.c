@@ -13,6 +13,7 @@
 #include "admin/requests/node_changes.h"
 #include "admin/requests/transfers_drain.h"
 #include "admin/requests/stop_request.h"
+#include "admin/requests/transfers_give_up.h"
 #include "admin/requests/transfers_init.h"
 #include "admin/requests/transfers_metric.h"
 #include "admin/requests/unreachable_metric.h"
@@ -52,6 +53,7 @@ static const struct request_verb verbs[] = {
     {"set-serving", .change = change_set_serving},
     {"report-check", .change = change_report_check},
     {"evict", .read = evict_check, .change = change_evict},
+    {"give-up", .change = transfers_give_up_command},
     {"drain", .change = change_drain, .is_applications = true},
     {"activate", .change = change_activate, .is_applications = true},
     {"config", .read = config_request},

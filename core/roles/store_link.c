@@ -182,6 +182,32 @@ bool store_links_evict(struct henge_node *node, const char *name) {
     return was_awaited;
 }
 
+static bool is_refilling(const struct member *member, const struct store_link *link) {
+    struct markers markers;
+    record_markers(member->record, &markers);
+    for (uint32_t i = 0; member->status < HENGE_DEAD && i < markers.count; i++) {
+        const struct marker *marker = &markers.all[i];
+        if (marker->role_id == link->role_id && marker->name_id == link->name_id) {
+            return marker_is_refilling(marker);
+        }
+    }
+    return false;
+}
+
+static enum henge_status give_up_disk(struct henge_node *node, const char *name) {
+    const struct membership *membership = node->gossip->membership;
+    const uint64_t member = hash64_text(name);
+    const uint32_t slot = membership_find(membership, member);
+    enum henge_status status = node->store_links == NULL ? HENGE_UNSUPPORTED : HENGE_NOT_FOUND;
+    for (struct store_link *link = node->store_links; link != NULL; link = link->next) {
+        if (slot != UINT32_MAX && is_refilling(membership_member(membership, slot), link)) {
+            record_change(node, link, STORE_DISK_GIVEN_UP, member, 0);
+            status = HENGE_OK;
+        }
+    }
+    return status;
+}
+
 bool store_links_receive(struct henge_node *node, const uint8_t *message, size_t size,
                          const struct packet_source *source) {
     struct bytes_reader reader = bytes_reader_of(message, size);
@@ -244,6 +270,7 @@ static bool report_conditions(struct henge_node *node) {
         [STORE_NOT_INITIALIZED] = CONDITION_DATA_NOT_INITIALIZED,
         [STORE_STORES_DIFFER] = CONDITION_STORES_DIFFER,
         [STORE_HOLDERS_MISSING] = CONDITION_HOLDERS_MISSING,
+        [STORE_DISKS_MISSING] = CONDITION_DISKS_MISSING,
         [STORE_DISK_REFUSED] = CONDITION_DISK_REFUSED};
     bool has_memory = true;
     for (size_t i = 0; i < STORE_CONDITIONS; i++) {
@@ -470,6 +497,8 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         take(node, call->link, call);
         store_record_unlisted(node, call->unlisted);
         return HENGE_OK;
+    case STORE_GIVE_UP_DISK:
+        return give_up_disk(node, call->name);
     case STORE_GIVE:
         give(loop, node, call);
         return HENGE_OK;

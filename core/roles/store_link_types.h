@@ -17,7 +17,12 @@ enum {
 
 #define STORE_DEFAULT_NAME "transfers"
 
-enum store_note_kind { STORE_DATAGRAM = 0, STORE_MEMBER_DOWN, STORE_MEMBER_EVICTED };
+enum store_note_kind {
+    STORE_DATAGRAM = 0,
+    STORE_MEMBER_DOWN,
+    STORE_MEMBER_EVICTED,
+    STORE_DISK_GIVEN_UP
+};
 
 /* A datagram from or to another member, or a change of its status. In the runtime's memory. */
 struct store_note {
@@ -53,6 +58,7 @@ enum store_condition {
     STORE_DISK_REFUSED,
     STORE_NOT_INITIALIZED,
     STORE_STORES_DIFFER,
+    STORE_DISKS_MISSING,
     STORE_CONDITIONS
 };
 
@@ -128,7 +134,8 @@ enum store_operation {
     STORE_ANNOUNCE,
     STORE_AWAIT_DATA,
     STORE_LET_GO,
-    STORE_FORCE_DRAIN, /* needs no link */
+    STORE_FORCE_DRAIN,  /* needs no link */
+    STORE_GIVE_UP_DISK, /* likewise; `name` is the member's */
     STORE_CONDITION,
     STORE_PROGRESS,
     STORE_INITIALIZED,

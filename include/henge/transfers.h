@@ -113,7 +113,9 @@ struct henge_transfers_options {
      * - A removed member stops being a holder once its ranges have been refilled from a quorum.
      * - If that member returns, it gets a DELETE for all keys before its first FETCH. Make the
      *   deletion durable before you report an arrival; a crash until then repeats it. A disk that
-     *   was evicted before the refill, superseded or forgotten is HENGE_TRANSFERS_REFUSED instead.
+     *   was evicted before the refill, given up or forgotten is HENGE_TRANSFERS_REFUSED instead.
+     * - A disk that replaces another needs is_empty, and is CHECKING until it has all its ranges.
+     *   If it restarts before then, it gets that DELETE too.
      * - So is a disk that has gone back in time, such as a snapshot that is 30 s old.
      * - henge_transfers_view_is_settled says when tombstones may be dropped. */
     bool has_quorum_writes;
@@ -173,8 +175,9 @@ struct henge_transfer_event {
 
 enum henge_transfers_state {
     /* Only with has_quorum_writes: a majority has yet to accept the disk, since the member
-     * started, was absent or lost its majority; or its old keys have yet to be deleted. Reject all
-     * requests, including other members' fetches. */
+     * started, was absent or lost its majority; or its old keys have yet to be deleted; or it
+     * replaces another disk, and lacks some of its ranges. Reject all requests for this copy,
+     * including other members' fetches, but carry out the events. */
     HENGE_TRANSFERS_CHECKING = 0,
     /* Only with has_quorum_writes: the disk may have keys that have since been deleted, and writes
      * that no other member has. It is neither read nor deleted. Reject all requests, call
@@ -342,6 +345,19 @@ HENGE_PUBLIC size_t henge_transfers_waits_for(struct henge_transfers *transfers,
  * condition too_few_owners says so. That holds until the ring state is set again or the node
  * restarts. Any thread. See henge/node.h for status codes. [may block, about a millisecond] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_force_drain(struct henge_node *node);
+
+/* Gives up the disk that the named member had before its present, empty one. With
+ * has_quorum_writes, a range that has lost too many of its disks stays unavailable, and the
+ * condition disks_missing names their members. Call this for each of them only on an operator's
+ * request, once the disks are gone for good: the writes that only they have are lost, so reads may
+ * return older values, and deleted keys may return. A given-up disk is refused if it comes back.
+ *
+ * It takes effect once this node's transfers have passed it on, so repeat it if this node stops
+ * right afterwards. HENGE_NOT_FOUND: no live member of that name is refilling an empty disk.
+ * HENGE_UNSUPPORTED: this node has no transfers. HENGE_STOPPED. Any thread.
+ * [may block, about a millisecond] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_give_up_disk(struct henge_node *node,
+                                                                        const char *name);
 
 #ifdef __cplusplus
 }

@@ -24,6 +24,7 @@ enum {
     FIELDS
 };
 enum { STATE_STANDING = 7, STATE_COVERED = 1 << 3, STATE_TIDY = 1 << 4, STATE_RESTORED = 1 << 16 };
+enum { STATE_NEWCOMER = 1 << 17 };
 enum { STATE_HASTE_SHIFT = 5, STATE_CHECKS_SHIFT = 8 };
 
 void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]) {
@@ -35,6 +36,7 @@ void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]
         const unsigned state = marker->standing | (marker->is_covered ? STATE_COVERED : 0U) |
                                (marker->is_tidy ? STATE_TIDY : 0U) |
                                (marker->is_restored ? STATE_RESTORED : 0U) |
+                               (marker->is_newcomer ? STATE_NEWCOMER : 0U) |
                                (unsigned)marker->haste << STATE_HASTE_SHIFT |
                                (unsigned)marker->checks << STATE_CHECKS_SHIFT;
         (void)snprintf(text_out + used, STORE_MARKER_BYTES - (size_t)used,
@@ -85,6 +87,7 @@ bool marker_read(const char *text, struct marker *marker_out) {
         marker_out->is_covered = (fields[STATE] & STATE_COVERED) != 0;
         marker_out->is_tidy = (fields[STATE] & STATE_TIDY) != 0;
         marker_out->is_restored = (fields[STATE] & STATE_RESTORED) != 0;
+        marker_out->is_newcomer = (fields[STATE] & STATE_NEWCOMER) != 0;
         marker_out->haste = (uint8_t)(fields[STATE] >> STATE_HASTE_SHIFT & MARKER_HASTE_MAX);
         marker_out->extent = (uint32_t)fields[EXTENT];
         marker_out->checks = (uint8_t)(fields[STATE] >> STATE_CHECKS_SHIFT);

@@ -6,8 +6,8 @@
  *
  * The fields are hexadecimal numbers, and struct marker describes them. STATE has `standing` in
  * bits 0 to 2, `is_covered` in bit 3, `is_tidy` in bit 4, `haste` in bits 5 to 7, `checks` in bits
- * 8 to 15, and `is_restored` in bit 16. A marker without ORIGIN, as in an old saved list of owners,
- * has ORIGIN_UNNAMED.
+ * 8 to 15, `is_restored` in bit 16, and `is_newcomer` in bit 17. A marker without ORIGIN, as in an
+ * old saved list of owners, has ORIGIN_UNNAMED.
  *
  * Markers pace joins, drains and restarts. They are never evidence for a DELETE, because a digest
  * recurs when a ring changes back. */
@@ -59,7 +59,7 @@ struct marker {
 
     uint64_t disk; /* 0: it does not have has_quorum_writes, nor the next fields */
     enum standing standing;
-    bool is_covered, is_restored;
+    bool is_covered, is_restored, is_newcomer;
     bool is_tidy;    /* see services/transfers/tidiness.c */
     uint32_t extent; /* unless it is tidy: see marker_extent */
     uint8_t haste;   /* how often the default keep_ms must be halved not to exceed its own */
@@ -88,6 +88,12 @@ static inline uint32_t marker_extent(const struct marker *marker) {
     return !marker->is_tidy   ? marker->extent
            : marker->is_clear ? marker_digest_of(0)
                               : marker->digest;
+}
+
+/* Returns whether the store runs on an empty disk, which has yet to take over from the member's
+ * previous one (services/transfers/takeover.c). */
+static inline bool marker_is_refilling(const struct marker *marker) {
+    return marker->is_newcomer && marker->standing == STANDING_DISCARDING;
 }
 
 void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]);

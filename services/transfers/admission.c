@@ -29,12 +29,13 @@ void admission_doubt(struct henge_transfers *transfers) {
         transfers->admission.was_away = true;
     } else if (transfers->disk.standing == STANDING_DISCARDING) {
         fetches_cancel_all(transfers);
+        takeover_start_over(transfers);
     }
 }
 
 void admission_arrived(struct henge_transfers *transfers) {
     /* Events are carried out in order, so the deletion is durable. */
-    if (transfers->disk.standing == STANDING_DISCARDING) {
+    if (transfers->disk.standing == STANDING_DISCARDING && !transfers->disk.is_newcomer) {
         renew_identity(transfers);
     } else {
         disk_note_arrival(&transfers->disk);
@@ -56,6 +57,14 @@ static void discard(struct henge_transfers *transfers) {
     }
     schedule_scan(&transfers->schedule);
     disk_begin_discarding(&transfers->disk);
+    if (transfers->takeover.has_predecessor) {
+        disk_begin_refill(&transfers->disk, takeover_identity(transfers));
+    }
+}
+
+static void take_over(struct henge_transfers *transfers, uint64_t identity) {
+    disk_take_over(&transfers->disk, identity, transfers->self->generation);
+    witness_resume(transfers);
 }
 
 /* --- The check --- */
@@ -67,7 +76,16 @@ static void ask(struct henge_transfers *transfers, const struct store_peer *peer
     message.header.check.round = transfers->admission.round;
     message.header.check.lapses_from = peer->testimony.heard_from;
     message_add(&message, &(struct store_entry){.check = {disk->id, disk->trusted_generation}});
+    if (takeover_is_full(transfers)) {
+        bytes_put_u8(&message.writer,
+                     transfers->takeover.is_unproven ? PURPOSE_RECORD : PURPOSE_RETIRE);
+    }
     message_flush(&message);
+}
+
+static bool is_asking(const struct henge_transfers *transfers) {
+    return (disk_is_being_checked(&transfers->disk) && belongs_to_store(transfers)) ||
+           takeover_is_full(transfers);
 }
 
 static void take_lapses(struct henge_transfers *transfers, struct store_peer *peer,
@@ -92,8 +110,9 @@ void admission_testimony(struct henge_transfers *transfers, struct store_peer *p
                          const struct store_header *header, struct bytes_reader *reader) {
     struct disk_check *admission = &transfers->admission;
     const uint64_t witnessed = store_testimony_counter(header, *reader);
+    const struct disk_record record = store_testimony_record(header, *reader);
     struct store_entry covered;
-    if (!disk_is_being_checked(&transfers->disk) || admission->round == 0 ||
+    if (!is_asking(transfers) || admission->round == 0 ||
         header->testimony.round != admission->round ||
         header->testimony.finding > FINDING_RETIRED || !vote_tally_awaits(transfers, peer) ||
         header->count == 0 || !store_entry_get(reader, header->kind, &covered) ||
@@ -101,6 +120,7 @@ void admission_testimony(struct henge_transfers *transfers, struct store_peer *p
         return;
     }
     disk_counter_take_evidence(transfers, witnessed);
+    takeover_take_record(transfers, record);
     enum finding finding = (enum finding)header->testimony.finding;
     if (finding == FINDING_OWNER || finding == FINDING_OWNER_UNSURE) {
         take_lapses(transfers, peer, header, reader);
@@ -170,10 +190,17 @@ static void decide_admission(struct henge_transfers *transfers, const struct vot
                               !tally->has_uncovered && may_have_deleted;
     /* A disk that has never been an owner has only copies, so no operator has to decide, unless
      * they are another store's. */
-    if ((ruling == FINDING_RETIRED && !MUTANT(RETIRED_DISK_READMITTED)) ||
-        ((is_forgotten || (ruling < FINDING_ROLLED_BACK && may_have_been_unknown(transfers))) &&
-         !disk->was_owner && transfers->roster.foreign_origin == ORIGIN_NONE)) {
+    if ((is_forgotten || (ruling < FINDING_ROLLED_BACK && may_have_been_unknown(transfers))) &&
+        !disk->was_owner && transfers->roster.foreign_origin == ORIGIN_NONE) {
         discard(transfers);
+    } else if (ruling == FINDING_RETIRED && !MUTANT(RETIRED_DISK_READMITTED)) {
+        /* The copies that have replaced it may have been lost since, so it waits for them. */
+        if (takeover_may_delete(transfers)) {
+            discard(transfers);
+        } else if (disk->standing == STANDING_CLAIMING) {
+            (void)disk_doubt(disk, &transfers->holdings.complete, &transfers->holdings.owned);
+            stop_using_data(transfers);
+        }
     } else if (ruling == FINDING_EVICTED || ruling == FINDING_SUPERSEDED || is_forgotten) {
         transfers->admission.refused_by =
             is_disowned(transfers) ? transfers->roster.foreign_origin : 0;
@@ -247,6 +274,48 @@ static void ask_witnesses(struct henge_transfers *transfers, bool is_late) {
     transfers->admission.ask_ns = transfers->now_ns + (is_late ? STRAGGLERS_NS : ASK_NS);
 }
 
+static void decide_reception(struct henge_transfers *transfers) {
+    switch (takeover_reception(transfers)) {
+    case RECEPTION_UNDECIDED:
+        break;
+    case RECEPTION_ACCEPTED:
+        take_over(transfers, takeover_identity(transfers));
+        break;
+    case RECEPTION_REFILLED:
+        disk_begin_refill(&transfers->disk, takeover_identity(transfers));
+        break;
+    case RECEPTION_REFUSED:
+        refuse(transfers, true);
+        break;
+    }
+}
+
+/* A disk that has refilled its ranges serves only once so many witnesses have recorded it that
+ * every majority for its predecessor includes one of them. */
+static uint64_t get_recorded(struct henge_transfers *transfers) {
+    struct own_disk *disk = &transfers->disk;
+    struct disk_check *admission = &transfers->admission;
+    if (transfers->takeover.highest > disk->id) { /* another disk has run since its check */
+        disk_begin_refill(disk, takeover_identity(transfers));
+        admission_restart_round(transfers);
+    }
+    if (admission->round == 0) {
+        begin_round(transfers);
+    }
+    const struct vote_tally tally = vote_tally_count(transfers);
+    const uint32_t others = tally.answered.voters - vote_tally_is_voter(transfers, transfers->self);
+    const bool is_late = transfers->now_ns - admission->round_ns >= STRAGGLERS_NS;
+    if ((2 * others >= tally.possible.voters + tally.missing && (tally.awaited == 0 || is_late)) ||
+        MUTANT(TAKEOVER_UNRECORDED)) {
+        take_over(transfers, 0);
+        return TIME_NEVER;
+    }
+    if (admission->ask_ns <= transfers->now_ns) {
+        ask_witnesses(transfers, is_late);
+    }
+    return admission->ask_ns;
+}
+
 static uint64_t check(struct henge_transfers *transfers) {
     const struct own_disk *disk = &transfers->disk;
     struct disk_check *admission = &transfers->admission;
@@ -261,7 +330,11 @@ static uint64_t check(struct henge_transfers *transfers) {
                                transfers->now_ns - admission->round_ns < NOTICE_NS;
     if (!transfers->roster.is_pending && !is_suspicious &&
         vote_tally_has_quorum(transfers, &tally) && (tally.awaited == 0 || is_late)) {
-        decide_admission(transfers, &tally);
+        if (disk->is_newcomer) {
+            decide_reception(transfers);
+        } else {
+            decide_admission(transfers, &tally);
+        }
         if (disk->standing == STANDING_CLAIMING) {
             decide_claim(transfers, &tally);
         }
@@ -303,7 +376,16 @@ uint64_t admission_step(struct henge_transfers *transfers) {
         refuse(transfers, true);
         stop_using_data(transfers);
     }
-    coverage_step(transfers);
-    note_ownership(transfers);
-    return disk_is_being_checked(&transfers->disk) ? check(transfers) : TIME_NEVER;
+    if (takeover_step(transfers)) {
+        take_over(transfers, takeover_identity(transfers));
+    }
+    if (!transfers->disk.is_newcomer) {
+        coverage_step(transfers);
+        note_ownership(transfers);
+    }
+    if (!is_asking(transfers)) {
+        admission_restart_round(transfers);
+        return TIME_NEVER;
+    }
+    return takeover_is_full(transfers) ? get_recorded(transfers) : check(transfers);
 }

@@ -84,11 +84,12 @@ void complete_publish(struct henge_transfers *transfers) {
         return;
     }
     transfers->published.basis = basis_of(transfers);
+    const bool is_empty = complete->count == 0 || !disk_is_admitted(&transfers->disk);
     struct memory memory;
     memory_init(&memory, &transfers->memory.allocator);
     /* If out of memory, nothing is reported as complete, which is safe. */
     struct complete_set *set =
-        complete->count == 0
+        is_empty
             ? NULL
             : memory_alloc(&memory, set_bytes(complete->count + settled->count), HENGE_MEMORY_CORE);
     if (set != NULL) {
@@ -113,7 +114,7 @@ void complete_publish(struct henge_transfers *transfers) {
     /* Release: pairs with henge_transfers_get_state, whose caller then finds the new set. */
     atomic_store_explicit(&transfers->published.state, state_of(transfers), memory_order_release);
     schedule_done(&transfers->schedule, CHORE_PUBLISH | CHORE_PUBLISH_SOON);
-    if (set == NULL && complete->count > 0) {
+    if (set == NULL && !is_empty) {
         schedule_add(&transfers->schedule, CHORE_PUBLISH_SOON);
     }
     transfers->published.at_ns = transfers->now_ns;
@@ -216,7 +217,7 @@ static bool is_still_complete(const struct henge_transfers *transfers,
 }
 
 bool henge_transfers_has(const struct henge_transfers *transfers, uint64_t after, uint64_t until) {
-    if (awaits_check(transfers) ||
+    if (awaits_check(transfers) || !disk_is_admitted(&transfers->disk) ||
         !ranges_have_interval(&transfers->holdings.complete, after, until)) {
         return false;
     }

@@ -37,7 +37,9 @@ static bool is_ring_steady(const struct henge_transfers *transfers) {
  * member that restarts or loses its majority is checked. */
 static bool seems_blank(const struct store_peer *peer) {
     const struct marker *marker = &peer->marker;
-    const bool is_unchecked = marker->standing == STANDING_TRUSTED && marker->checks == 0;
+    const bool is_unchecked = marker->is_newcomer
+                                  ? marker->standing == STANDING_CHECKING
+                                  : marker->standing == STANDING_TRUSTED && marker->checks == 0;
     const bool has_yet_to_serve =
         marker->missing == MARKER_NO_MAJORITY && is_unchecked && marker->digest == 0;
     return peer_is_paired(peer) && !peer->is_suspect && marker->is_covered &&
@@ -114,6 +116,9 @@ static void begin_serving(struct henge_transfers *transfers) {
 
 static void create(struct henge_transfers *transfers) {
     const struct store_peer *self = transfers->self;
+    if (transfers->disk.is_newcomer) { /* nothing precedes the first disk of a store */
+        disk_take_over(&transfers->disk, 0, self->generation);
+    }
     set_origin(transfers, origin_of(env_wall_ms(transfers->env), self->id, self->generation));
     log_write(transfers->env->log, HENGE_LOG_INFO, "%s has initialized the store %" PRIx64,
               self->name, transfers->creation.origin);
@@ -216,7 +221,7 @@ static void yield_to(struct henge_transfers *transfers, const struct store_peer 
     if (!MUTANT(STORES_MERGE_COMPLETE)) {
         schedule_add(&transfers->schedule, CHORE_DROP_COMPLETE);
     }
-    if (transfers->disk.id != 0) {
+    if (transfers->disk.id != 0 && disk_is_admitted(&transfers->disk)) {
         disk_change_store(&transfers->disk, transfers->self->generation);
     }
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
@@ -239,8 +244,11 @@ void creation_step(struct henge_transfers *transfers, bool is_requested) {
     }
     const struct store_peer *better = find_better(transfers);
     if (belongs_to_store(transfers)) {
-        /* The check of a disk comes first, since it may be refused. */
-        if (better != NULL && disk_is_admitted(&transfers->disk)) {
+        /* The check of a disk comes first, since it may be refused. A newcomer is checked by the
+         * store that it is to enter. */
+        const struct own_disk *disk = &transfers->disk;
+        if (better != NULL &&
+            (disk_is_admitted(disk) || (disk->is_newcomer && disk_is_being_checked(disk)))) {
             yield_to(transfers, better);
         }
     } else if (better == NULL) {

@@ -21,6 +21,7 @@ void disk_restore(struct own_disk *disk, const struct own_disk *saved) {
     disk->is_covered = saved->is_covered;
     disk->is_restored = saved->is_restored;
     disk->is_new = saved->is_new;
+    disk->is_newcomer = saved->is_newcomer;
     disk->was_owner = saved->was_owner;
     disk->is_superseded = saved->is_superseded;
     disk->claim = saved->claim;
@@ -29,19 +30,23 @@ void disk_restore(struct own_disk *disk, const struct own_disk *saved) {
 bool disk_resume(struct own_disk *disk, const struct disk_start *start) {
     const bool is_same =
         start->has_state && disk->id != 0 && !start->is_empty && !start->is_restored;
-    disk->is_covered = start->is_empty || start->is_restored ||
-                       (is_same && disk->is_covered && start->has_same_replicas);
+    disk->is_covered =
+        start->is_empty || start->is_restored ||
+        (is_same && disk->is_covered && (start->has_same_replicas || disk->is_newcomer));
     disk->is_restored = !start->is_empty && (start->is_restored || (is_same && disk->is_restored));
     disk->was_owner = !start->is_empty && (!is_same || disk->was_owner || !start->has_all_rings);
     if (!is_same) {
         disk->id = max_of(disk->id + 1, start->generation);
         disk->is_new = true;
-        disk->standing = STANDING_TRUSTED;
+        /* An operator vouches for a restored disk, and its files for one without the option. */
+        disk->is_newcomer = start->is_empty || (!start->is_restored && !start->has_state);
+        disk->standing = disk->is_newcomer ? STANDING_CHECKING : STANDING_TRUSTED;
     } else if (disk->standing != STANDING_REFUSED && disk->standing != STANDING_DISCARDING) {
-        disk->standing = disk->is_covered ? STANDING_CHECKING : STANDING_TRUSTED;
+        disk->standing =
+            disk->is_covered || disk->is_newcomer ? STANDING_CHECKING : STANDING_TRUSTED;
     }
     /* The witnesses take it that a member that is up follows the rings. */
-    if (disk->standing != STANDING_CHECKING || !start->has_all_rings) {
+    if (disk->standing != STANDING_CHECKING || !is_same || !start->has_all_rings) {
         disk_drop_claim(disk);
     }
     disk->must_delete = disk->standing == STANDING_DISCARDING;
@@ -93,6 +98,21 @@ void disk_renew(struct own_disk *disk, uint64_t generation) {
     disk->is_new = disk->standing == STANDING_DISCARDING; /* any other still has old keys */
     disk->was_owner &= !disk->is_new;
     disk_trust(disk, generation);
+}
+
+void disk_begin_refill(struct own_disk *disk, uint64_t identity) {
+    ASSERT(!disk_is_admitted(disk));
+    disk->id = max_of(disk->id, identity);
+    disk->is_newcomer = true;
+    set_standing(disk, STANDING_DISCARDING);
+}
+
+void disk_take_over(struct own_disk *disk, uint64_t identity, uint64_t generation) {
+    ASSERT(disk->is_newcomer && !disk->must_delete);
+    disk->id = max_of(disk->id, identity);
+    disk->is_newcomer = false;
+    disk->trusted_generation = generation;
+    set_standing(disk, STANDING_TRUSTED);
 }
 
 void disk_change_store(struct own_disk *disk, uint64_t generation) {
@@ -191,6 +211,7 @@ void disk_verify(const struct own_disk *disk) {
     ranges_verify(&disk->claim);
     ASSERT(disk->id != 0 || (disk->standing == STANDING_TRUSTED && !disk->is_covered));
     ASSERT(disk->claim.count == 0 || disk_is_being_checked(disk));
+    ASSERT(!disk->is_newcomer || !disk_is_admitted(disk));
     ASSERT(!disk->must_delete || disk->standing == STANDING_DISCARDING);
     ASSERT(!disk->is_covering || !disk->is_covered || disk->is_restored);
 }

@@ -1,14 +1,17 @@
 /* services/transfers/disk.h - the state that has_quorum_writes adds to a store. It belongs to the
  * thread of the store. docs/quorums.md has the rules and their assumptions.
  *
- * A name says nothing about data, so each store identifies its *disk*: the generation in which the
- * data set began. Every store is a *witness* of the other members' disks. It remembers which ranges
- * each has lost or gained without seeing that itself, and whether the disk still counts. A store
- * that has restarted or been absent asks the witnesses before it uses its data:
+ * A name says nothing about data, so each store identifies its *disk*: a number that exceeds those
+ * of the name's earlier disks. Every store is a *witness* of the other members' disks. It remembers
+ * which ranges each has lost or gained without seeing that itself, and whether the disk still
+ * counts. A store that has restarted or been absent asks the witnesses before it uses its data:
  *
  *                 +--> CLAIMING --> TRUSTED     its claim to be complete is confirmed, or given up
  *     CHECKING ---+--> DISCARDING --> TRUSTED   it was retired: it deletes, and gets a new identity
  *                 +--> REFUSED                  it was evicted, superseded or forgotten
+ *
+ * A new disk is checked too, once it has met a store. If it replaces a holder, it is DISCARDING
+ * until it has all of its ranges (takeover.c).
  *
  * A disk that has gone back in time (disk_counter.c) is refused as superseded, even after its
  * check.
@@ -54,6 +57,7 @@ struct peer_disk {
     uint64_t generation; /* in which it was last seen TRUSTED; 0: `lapsed` is a guess */
     uint8_t checks;      /* of the marker at that time */
     uint64_t counter;    /* the highest that it has reported: disk_counter.c */
+    uint64_t retired;    /* its predecessor, if its refill has retired that; otherwise 0 */
     enum disk_fate fate;
     bool is_uncovered;    /* known to be, which includes any store without the option */
     bool is_restored;     /* see struct own_disk */
@@ -86,6 +90,7 @@ struct own_disk {
     bool is_covered;
     bool is_restored;    /* it may have writes that no owner has, so it must not be retired */
     bool is_new;         /* it has no old keys, and it may be that no witness knows it yet */
+    bool is_newcomer;    /* the witnesses have yet to accept it under its name: takeover.c */
     bool was_owner;      /* or may have been, so it may have more than copies of others' keys */
     bool is_superseded;  /* REFUSED: another disk, or a later state of this one, has its name */
     struct ranges claim; /* complete before the restart or absence, and not confirmed since */
@@ -118,6 +123,11 @@ void disk_admit(struct own_disk *disk);
 void disk_trust(struct own_disk *disk, uint64_t generation);
 /* Trusts it under a new identity, to which nothing that the witnesses know applies. */
 void disk_renew(struct own_disk *disk, uint64_t generation);
+/* A newcomer is to refill its ranges, or a retired disk to replace its own successor. Its
+ * identity becomes at least the given one. */
+void disk_begin_refill(struct own_disk *disk, uint64_t identity);
+/* Trusts a newcomer, under at least the given identity. */
+void disk_take_over(struct own_disk *disk, uint64_t identity, uint64_t generation);
 /* The member has moved to another store, to which its data is as new as a restored snapshot. */
 void disk_change_store(struct own_disk *disk, uint64_t generation);
 void disk_begin_discarding(struct own_disk *disk);
@@ -150,6 +160,10 @@ static inline bool disk_is_admitted(const struct own_disk *disk) {
 /* Returns whether the store may neither use its data nor fetch any. */
 static inline bool disk_is_in_doubt(const struct own_disk *disk) {
     return disk->standing < STANDING_DISCARDING;
+}
+
+static inline bool disk_is_refilling(const struct own_disk *disk) {
+    return disk->is_newcomer && disk->standing == STANDING_DISCARDING;
 }
 
 static inline bool disk_is_being_checked(const struct own_disk *disk) {

@@ -110,6 +110,10 @@ static void answer(const struct henge_transfers *transfers, const struct store_p
         entry->flags &= (uint8_t)~ANSWER_SHARED;
     }
     entry->flags |= is_complete ? ANSWER_COMPLETE : 0;
+    if (!is_complete && peer_is_refilling(asker) &&
+        ranges_cut(&transfers->disk.claim, &entry->range)) {
+        entry->flags |= ANSWER_CLAIMED;
+    }
     if (is_complete && has_quorums && !includes_asker(transfers, asker, &entry->range)) {
         entry->flags = ANSWER_EARLY;
     } else if (!is_complete || has_quorums) {
@@ -182,7 +186,13 @@ static void take_disk_message(struct henge_transfers *transfers, struct store_pe
     }
     (void)store_entry_get(reader, header->kind, &entry);
     if (header->kind == STORE_CHECK) {
+        const uint8_t purpose = bytes_get_u8(reader); /* 0 if it is missing */
+        if (purpose == PURPOSE_RECORD || purpose == PURPOSE_RETIRE) {
+            witness_takeover(transfers, peer, entry.check.disk, purpose);
+        }
         witness_testify(transfers, peer, header, &entry);
+    } else if (header->kind == STORE_GIVE_UP) {
+        takeover_give_up(transfers, entry.disk.id == transfers->disk.id ? transfers->self : NULL);
     } else if (header->kind == STORE_COUNTER) {
         disk_counter_receive(transfers, peer, header, &entry);
     } else if (header->kind == STORE_REFILLED) {

@@ -91,7 +91,8 @@ static struct survey survey_holders(const struct henge_transfers *transfers,
         const bool is_owner = owners_have(&owners, peer);
         const bool is_pending = may_be_pending(transfers, &owners, peer);
         if (peer != transfers->self && (!plan->has_quorum || is_owner) &&
-            !(is_pending && omits_pending)) {
+            !(is_pending && omits_pending) &&
+            !(plan->has_enough_copies && is_lost_former_owner(&owners, peer))) {
             survey_holder(view, peer, is_owner, answer_of(plan, peer), &survey);
             survey.pending += is_pending;
         }
@@ -321,6 +322,9 @@ bool fetch_arrived(struct henge_transfers *transfers, struct fetch *fetch) {
     }
     if (!plan->is_handoff && !holdings_fill(&transfers->holdings, plan->range)) {
         return false;
+    }
+    if (!plan->is_handoff) {
+        takeover_note_fill(transfers, plan);
     }
     transfers->fetches.arrived_ns = transfers->now_ns;
     schedule_wake(&transfers->schedule);

@@ -8,6 +8,7 @@
  *     none is, and every holder has answered   ready; the application must read all of them
  *     none is, and a holder is down or silent  deferred: it may still hold data
  *     too few are, and a holder is down        deferred, if this disk is covered (disk.h)
+ *     this disk replaces the only owner's      deferred until that returns, or is given up
  *     not all holders can be listed            deferred until they have handed off
  *
  * Inquiries are cheap to repeat, so they are dropped whenever the owners or the holders change.
@@ -52,7 +53,9 @@ static void add_candidate(const struct henge_transfers *transfers, struct inquir
 struct tally {
     struct owner_peers owners; /* in the current ring */
     uint32_t sources, complete, pending;
+    uint32_t copies;                  /* owners that are complete, or claim to be */
     const struct store_peer *blocker; /* a holder that is down or silent */
+    const struct store_peer *former;  /* a former owner that is refilling its disk */
 };
 
 /* A member outside the ring may hold data or, if it is clear, at least know which members do. */
@@ -63,7 +66,8 @@ static void add_outsiders(const struct henge_transfers *transfers, struct inquir
             peer->marker.is_clear == is_clear) {
             add_candidate(transfers, inquiry, peer);
             const bool is_checking = peer != transfers->self && peer->marker.disk != 0 &&
-                                     peer->marker.standing == STANDING_CHECKING;
+                                     peer->marker.standing == STANDING_CHECKING &&
+                                     !peer_is_void(peer);
             tally->blocker = is_checking && !is_clear ? peer : tally->blocker;
         }
     }
@@ -80,7 +84,11 @@ static void find_candidates(const struct henge_transfers *transfers, struct inqu
     for (const struct store_peer *peer; (peer = holder_walk_next(&walk)) != NULL;) {
         if (peer != transfers->self) {
             add_candidate(transfers, inquiry, peer);
-            tally->blocker = peer_is_readable(peer) ? tally->blocker : peer;
+            if (is_lost_former_owner(owners, peer)) {
+                tally->former = peer;
+            } else if (!peer_is_readable(peer)) {
+                tally->blocker = peer;
+            }
         }
     }
     if (inquiry->is_widened) {
@@ -116,6 +124,14 @@ static void count_candidate(const struct henge_transfers *transfers, struct cand
     }
     tally->sources += is_owner || (candidate->flags & ANSWER_STORED) != 0;
     tally->complete += (candidate->flags & ANSWER_COMPLETE) != 0;
+    tally->copies += is_owner && (candidate->flags & (ANSWER_COMPLETE | ANSWER_CLAIMED)) != 0;
+}
+
+/* Returns whether a write may have been acknowledged by this disk's predecessor alone. */
+static bool replaces_only_copy(const struct henge_transfers *transfers, const struct tally *tally) {
+    const uint32_t others = tally->owners.count - owners_have(&tally->owners, transfers->self);
+    return disk_is_refilling(&transfers->disk) && tally->complete == 0 &&
+           (transfers->replicas == 1 || others == 0);
 }
 
 static struct tally take_tally(const struct henge_transfers *transfers, struct inquiry *inquiry) {
@@ -184,6 +200,12 @@ static void evaluate(struct henge_transfers *transfers, struct inquiry *inquiry)
     }
     if (tally.pending > 0) {
         return;
+    }
+    inquiry->plan.has_enough_copies = takeover_has_enough(transfers, &tally.owners, tally.copies);
+    if (replaces_only_copy(transfers, &tally)) {
+        tally.blocker = transfers->self;
+    } else if (tally.blocker == NULL && !inquiry->plan.has_enough_copies) {
+        tally.blocker = tally.former;
     }
     inquiry->plan.needs_all = tally.complete == 0;
     const bool has_few =

@@ -73,6 +73,7 @@ static bool mark_disk(const struct henge_transfers *transfers, struct marker *ma
     marker->standing = disk->standing;
     marker->is_covered = disk->is_covered;
     marker->is_restored = disk->is_restored;
+    marker->is_newcomer = disk->is_newcomer;
     marker->checks = disk->checks;
     return marker->disk != before.disk || marker->standing != before.standing ||
            marker->is_covered != before.is_covered || marker->checks != before.checks ||
@@ -103,7 +104,7 @@ uint64_t own_marker_digest_ns(const struct henge_transfers *transfers) {
  * ring can change back, so a claim that has become false is withdrawn immediately. */
 static uint64_t choose(const struct henge_transfers *transfers, uint64_t announced, uint64_t next,
                        uint64_t due_ns) {
-    if (!holdings_have_next(&transfers->holdings)) {
+    if (!holdings_have_next(&transfers->holdings) || disk_is_refilling(&transfers->disk)) {
         return announced == next ? 0 : announced;
     }
     const bool is_due = transfers->now_ns >= due_ns;
@@ -119,6 +120,9 @@ static bool mark_shortfall(const struct henge_transfers *transfers, struct short
     /* A store that is being checked has nothing, even if its rings say that it needs nothing. */
     if (transfers->disk.standing == STANDING_CHECKING) {
         marker->percent = (uint8_t)min_of(marker->percent, before.percent);
+    }
+    if (disk_is_refilling(&transfers->disk)) {
+        marker->percent = (uint8_t)min_of(marker->percent, (uint8_t)(100 - PROGRESS_STEP_PERCENT));
     }
     marker->blocker = shortfall.blocker != NULL ? (uint32_t)shortfall.blocker->id : 0;
     if ((marker->percent == 100) == (before.percent == 100) && marker->blocker == before.blocker) {

@@ -72,6 +72,7 @@ struct store_peer {
     struct peer_disk disk;
     struct testimony testimony;
     uint64_t confirmed_round; /* retirement.c: the last attempt that it has confirmed */
+    uint64_t given_up_for;    /* takeover.c: the empty disk for which its last one is given up */
     bool was_untidy;          /* tidiness.c: at the last survey */
     uint64_t excuses_ns;      /* tidiness.c: until when a handoff from it need not be advertised */
     struct {
@@ -186,14 +187,19 @@ static inline bool peer_disk_is_covered(const struct store_peer *peer) {
     return peer->disk.id != 0 && !peer->disk.is_uncovered;
 }
 
-/* Returns whether it runs on a disk that has stopped being a holder, so that it counts as empty. */
+/* Returns whether it runs on a disk that has stopped being a holder, so that it counts as empty.
+ * A disk that is refilling says nothing about its predecessor, which counts as down. */
 static inline bool peer_is_void(const struct store_peer *peer) {
     const struct marker *marker = &peer->marker;
-    if (!peer->is_up || marker->disk == 0) {
+    if (!peer->is_up || marker->disk == 0 || marker_is_refilling(marker)) {
         return false;
     }
     return marker->standing == STANDING_DISCARDING ||
            (marker->disk == peer->disk.id && peer->disk.fate >= FATE_EVICTED);
+}
+
+static inline bool peer_is_refilling(const struct store_peer *peer) {
+    return peer->is_up && marker_is_refilling(&peer->marker);
 }
 
 /* Returns whether it runs on a disk that is older than the one on record. */

@@ -272,6 +272,25 @@ static void report_holders(struct henge_transfers *transfers) {
     report_condition(transfers, STORE_HOLDERS_MISSING, &state, &transfers->reports.holders);
 }
 
+static bool is_refilling(const struct henge_transfers *, const struct store_peer *peer) {
+    return peer_is_refilling(peer);
+}
+
+static void report_disks(struct henge_transfers *transfers) {
+    struct henge_condition_state state = {};
+    char names[NAMES_BYTES];
+    if (takeover_lacks_disks(transfers) && write_names(transfers, is_refilling, names) > 0) {
+        CONDITION_CAUSE(&state,
+                        "some keys are unavailable, because too few of their disks remain. These "
+                        "members run on empty ones: %.130s",
+                        names);
+        CONDITION_REMEDY(&state, "mount their volumes and restart them, which loses nothing; only "
+                                 "if the disks are gone for good, run 'henge give-up' with those "
+                                 "names, which loses the writes that only the disks had");
+    }
+    report_condition(transfers, STORE_DISKS_MISSING, &state, &transfers->reports.disks);
+}
+
 static bool is_foreigner(const struct henge_transfers *transfers, const struct store_peer *peer) {
     return peer->is_up && peer->marker.origin == transfers->roster.foreign_origin;
 }
@@ -286,8 +305,8 @@ static void report_stores(struct henge_transfers *transfers) {
                         ", which began separately, is on %.120s",
                         transfers->creation.origin, transfers->roster.foreign_origin, names);
         CONDITION_REMEDY(&state, "if this lasts, stop the members of the store that does not "
-                                 "belong here, and start them with empty disks, or as restored to "
-                                 "merge their keys");
+                                 "belong here, and keep their disks; to merge their keys, start "
+                                 "them once as restored");
     }
     report_condition(transfers, STORE_STORES_DIFFER, &state, &transfers->reports.stores);
 }
@@ -299,9 +318,12 @@ static void describe_refusal(const struct henge_transfers *transfers,
         [FINDING_UNKNOWN] = "no owner remembers it",
         [FINDING_SUPERSEDED] = "another disk has since been used under this name",
         [FINDING_EVICTED] = "the member was evicted before its ranges had been refilled"};
-    const char *reason = has_gone_back(transfers)
-                             ? "it has gone back in time, as after the restore of a snapshot"
-                             : reasons[transfers->admission.ruling];
+    const char *reason = reasons[transfers->admission.ruling];
+    if (transfers->disk.is_newcomer) {
+        reason = "henge's files are missing, and is_empty does not say that the data is too";
+    } else if (has_gone_back(transfers)) {
+        reason = "it has gone back in time, as after the restore of a snapshot";
+    }
     const bool is_stray = transfers->admission.refused_by != ORIGIN_NONE;
     char stores[96];
     if (is_stray) {
@@ -314,10 +336,11 @@ static void describe_refusal(const struct henge_transfers *transfers,
                     "the disk of %s is refused, because %s; its keys could undo deletions. Nothing "
                     "has been deleted",
                     transfers->env->config->name, reason);
-    CONDITION_REMEDY(state,
-                     "%srestart the member with an empty disk; or, to merge its keys anyway, start "
-                     "it once as restored, in the way that the application provides",
-                     is_stray ? "if the cluster's store has your data, " : "");
+    CONDITION_REMEDY(
+        state, "keep this disk, which may have the only copy of some writes. Start the member "
+               "on its current disk, or on another, empty one, which gets only what the "
+               "others have; or start it once as restored, which merges these keys, even "
+               "deleted ones");
 }
 
 void report_refusal(const struct henge_transfers *transfers) {
@@ -327,19 +350,30 @@ void report_refusal(const struct henge_transfers *transfers) {
 }
 
 static void report_disk(struct henge_transfers *transfers) {
-    if (is_due(transfers, transfers->disk.standing == STANDING_CHECKING, GRACE_NS,
-               &transfers->reports.checking_ns)) {
+    const struct own_disk *disk = &transfers->disk;
+    if (is_due(transfers, disk->standing == STANDING_CHECKING && belongs_to_store(transfers),
+               GRACE_NS, &transfers->reports.checking_ns)) {
+        log_write(transfers->env->log, HENGE_LOG_WARN, "%s cannot use its data %s",
+                  transfers->self->name,
+                  transfers->admission.ruling == FINDING_RETIRED
+                      ? "because other copies have replaced it, and keeps it until enough of those "
+                        "are up. Restart their members. If they are lost, start this one once as "
+                        "restored, which can bring back deleted keys"
+                      : "until a majority of the owners has accepted its disk. Restart the members "
+                        "that are down, or repair the network");
+    }
+    if (disk_is_refilling(disk) && !transfers->reports.has_refill) {
         log_write(
-            transfers->env->log, HENGE_LOG_WARN,
-            "%s cannot use its data until a majority of the owners has accepted its disk. Restart "
-            "the members that are down, or repair the network",
+            transfers->env->log, HENGE_LOG_INFO,
+            "%s replaces another disk, so it serves no request until it has all of its ranges",
             transfers->self->name);
     }
-    const bool is_discarding = transfers->disk.standing == STANDING_DISCARDING;
+    transfers->reports.has_refill = disk_is_refilling(disk);
+    const bool is_discarding = disk->must_delete;
     if (is_discarding && !transfers->reports.has_discard) {
         log_write(transfers->env->log, HENGE_LOG_WARN,
-                  "%s: this member's ranges were refilled while it was away, so it deletes its old "
-                  "keys before it fetches",
+                  "%s: its keys may be outdated, and the other owners have its ranges, so it "
+                  "deletes them before it fetches",
                   transfers->self->name);
     }
     transfers->reports.has_discard = is_discarding;
@@ -369,6 +403,7 @@ void report_step(struct henge_transfers *transfers) {
     report_disk(transfers);
     report_stores(transfers);
     report_holders(transfers);
+    report_disks(transfers);
     report_majority(transfers);
     report_names(transfers);
     report_state(transfers);

@@ -43,6 +43,10 @@ void roster_mark_out(struct henge_transfers *transfers, struct store_peer *peer)
 
 void roster_note(struct henge_transfers *transfers, const struct store_note *note) {
     struct store_peer *peer = peer_table_find(&transfers->peers, note->member);
+    if (note->kind == STORE_DISK_GIVEN_UP) {
+        takeover_give_up(transfers, peer);
+        return;
+    }
     if (peer == NULL || peer == transfers->self) {
         return;
     }
@@ -233,6 +237,7 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     const bool has_data = peer_is_in_a_ring(peer) || peer->holds.count > 0;
     const bool was_paired = peer->marker.instance != 0;
     const bool was_readable = peer_is_readable(peer), was_void = peer_is_void(peer);
+    const bool was_refilling = peer_is_refilling(peer);
     peer_table_touch(&transfers->peers, peer);
     if (peer->marker.haste > 0 && (has_restarted || has_new_store || marker == NULL)) {
         peer_table_touch_all(&transfers->peers); /* the highest haste may fall */
@@ -269,6 +274,9 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     const struct record *record = member->record;
     witness_marker(transfers, peer, peer->payload_version != record->payload_version);
     peer->payload_version = record->payload_version;
+    if (was_refilling && peer_is_readable(peer)) {
+        debts_owe_all(transfers, peer); /* it has rejected the writes during its refill */
+    }
     if ((peer->marker.disk != 0 || peer->is_foreign) &&
         (was_readable != peer_is_readable(peer) || was_void != peer_is_void(peer))) {
         schedule_add(&transfers->schedule, CHORE_REPLAN);

@@ -27,11 +27,12 @@ struct candidate {
 /* A range to fetch, and where from. */
 struct plan {
     struct range range;
-    bool is_handoff;  /* its arrival does not make the range complete, as that of a fill does */
-    bool is_direct;   /* the first candidate is the only source */
-    bool needs_all;   /* no source is complete, so all holders must be read */
-    bool has_quorum;  /* this disk is covered, and enough current owners are complete */
-    bool is_degraded; /* some holders are down, and fewer than two sources are complete */
+    bool is_handoff; /* its arrival does not make the range complete, as that of a fill does */
+    bool is_direct;  /* the first candidate is the only source */
+    bool needs_all;  /* no source is complete, so all holders must be read */
+    bool has_quorum; /* this disk is covered, and enough current owners are complete */
+    bool has_enough_copies; /* enough current owners are complete, or claim to be */
+    bool is_degraded;       /* some holders are down, and fewer than two sources are complete */
     uint32_t candidates_count;
     struct candidate candidates[CANDIDATES_MAX];
 };
@@ -126,6 +127,15 @@ struct disk_check {
     uint64_t left_ns;     /* after a refusal: when the node began to leave; 0: it has not */
     uint64_t refused_by;  /* the origin of the other store that has refused the disk, or 0 */
     bool was_away;        /* this process has been absent, or has lacked a majority */
+};
+
+/* takeover.c */
+struct takeover {
+    uint64_t highest;     /* of the other disks that witnesses have on record under this name */
+    bool has_predecessor; /* one of those is a holder */
+    bool is_unproven;     /* a range was refilled from too few copies to retire that disk */
+    bool is_given_up;     /* an operator has given that disk up */
+    uint64_t give_up_ns;  /* when to pass on the operator's word about other members */
 };
 
 /* disk_counter.c */
@@ -234,9 +244,9 @@ struct reports {
     char stalled_owners[HENGE_NAME_BYTES + 24];
     uint8_t percent;
     uint64_t blocker;
-    /* Hashes of the causes of holders_missing and stores_differ; 0: it does not hold. */
-    uint64_t holders, stores;
-    bool has_refusal, has_discard;
+    /* Hashes of the causes of three conditions; 0: it does not hold. */
+    uint64_t holders, stores, disks;
+    bool has_refusal, has_discard, has_refill;
 };
 
 /* own_marker.c: what has been announced besides the marker itself. */
@@ -298,6 +308,7 @@ struct henge_transfers {
     struct inquiries inquiries;
     struct fetches fetches;
     struct disk_check admission;
+    struct takeover takeover;
     struct disk_counter counter;
     struct directory directory;
     struct retirement retirement;

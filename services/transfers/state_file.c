@@ -277,7 +277,7 @@ static void refuse_later_format(struct henge_transfers *transfers, const char *p
     struct henge_condition_state refusal = {0};
     CONDITION_CAUSE(&refusal, "%.140s was written by a later release. Nothing has been changed",
                     path);
-    CONDITION_REMEDY(&refusal, "run that release again, or start with an empty disk");
+    CONDITION_REMEDY(&refusal, "run that release again");
     directory_refuse(transfers, &refusal);
 }
 

@@ -94,6 +94,7 @@ static enum henge_status get_peer_disk(struct henge_transfers *transfers,
     saved.missed_lapses = (flags & OTHER_MISSED_LAPSES) != 0;
     saved.is_restored = (flags & OTHER_RESTORED) != 0;
     saved.is_removed = (flags & OTHER_REMOVED) != 0;
+    saved.retired = (flags & OTHER_HAS_RETIRED) != 0 ? bytes_get_u64(reader) : 0;
     const enum henge_status status = get_ranges(reader, &transfers->memory, &saved.lapsed);
     witness_restore(transfers, peer, &saved);
     return status;
@@ -117,6 +118,7 @@ static enum henge_status get_disks(struct henge_transfers *transfers, struct byt
     saved.is_covered = (flags & DISK_COVERED) != 0;
     saved.is_new = (flags & DISK_NEW) != 0;
     saved.is_restored = (flags & DISK_RESTORED) != 0;
+    saved.is_newcomer = (flags & DISK_NEWCOMER) != 0;
     saved.was_owner = (flags & DISK_PENDING) == 0;
     saved.is_superseded = (flags & DISK_SUPERSEDED) != 0;
     enum henge_status status = get_ranges(reader, &transfers->memory, &saved.claim);

@@ -26,11 +26,13 @@
  *     with has_quorum_writes only (disk.h):
  *          u64 disk, u64 generation in which it was last trusted, u8 enum standing
  *          u8   bit 0: covered; bit 1: new; bit 2: superseded; bit 3: has never been an owner;
- *               bit 4: restored
+ *               bit 4: restored; bit 5: newcomer
  *          set  ranges that are complete or claimed
  *          u32  number of other members, then for each:
  *               u64 name hash, u64 disk, u64 generation, u8 checks, u8 enum disk_fate
- *               u8  bit 0: uncovered; bit 1: has missed lapses; bit 2: removed; bit 3: restored
+ *               u8  bit 0: uncovered; bit 1: has missed lapses; bit 2: removed; bit 3: restored;
+ *                   bit 4: has retired its predecessor
+ *               u64 that predecessor, with bit 4 only
  *               set lapses
  *     u64  XXH3 (64 bits, seed 0) of all preceding bytes */
 #ifndef SERVICES_TRANSFERS_STATE_FORMAT_H
@@ -45,13 +47,15 @@ enum {
     DISK_NEW = 1 << 1,
     DISK_SUPERSEDED = 1 << 2,
     DISK_PENDING = 1 << 3,
-    DISK_RESTORED = 1 << 4
+    DISK_RESTORED = 1 << 4,
+    DISK_NEWCOMER = 1 << 5
 };
 enum {
     OTHER_UNCOVERED = 1 << 0,
     OTHER_MISSED_LAPSES = 1 << 1,
     OTHER_REMOVED = 1 << 2,
-    OTHER_RESTORED = 1 << 3
+    OTHER_RESTORED = 1 << 3,
+    OTHER_HAS_RETIRED = 1 << 4
 };
 
 /* What the file says about the previous run. */

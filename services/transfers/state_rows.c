@@ -9,7 +9,7 @@ enum { OWN, RINGS, ZONES, TOKENS, NEXT_TOKENS, STORED, DELETED, COMPLETE, PEERS,
 enum { OWN_STORE, OWN_DISK };
 enum { RING_WHOLE, RING_OF_TOKENS, RING_OF_EVEN_ZONES };
 enum { SET_ROW_BITS = 5, SET_ROWS = 1 << SET_ROW_BITS };
-enum { FIXED_BYTES_MAX = 32 /* of a row, apart from its name and its sets */ };
+enum { FIXED_BYTES_MAX = 40 /* of a row, apart from its name and its sets */ };
 
 static_assert((int)TABLES == (int)STATE_TABLES, "the log has every table");
 
@@ -148,7 +148,8 @@ static void put_own(const struct henge_transfers *transfers, struct state_batch 
         bytes_put_u8(row, (disk->is_covered ? DISK_COVERED : 0) | (disk->is_new ? DISK_NEW : 0) |
                               (disk->is_superseded ? DISK_SUPERSEDED : 0) |
                               (disk->was_owner ? 0 : DISK_PENDING) |
-                              (disk->is_restored ? DISK_RESTORED : 0));
+                              (disk->is_restored ? DISK_RESTORED : 0) |
+                              (disk->is_newcomer ? DISK_NEWCOMER : 0));
     }
     state_batch_end_row(batch, OWN, OWN_DISK);
 }
@@ -173,7 +174,11 @@ static void put_peer_disk(struct bytes_writer *row, const struct store_peer *pee
     bytes_put_u8(row, (peer->disk.is_uncovered ? OTHER_UNCOVERED : 0) |
                           (peer->disk.missed_lapses ? OTHER_MISSED_LAPSES : 0) |
                           (peer->disk.is_removed ? OTHER_REMOVED : 0) |
-                          (peer->disk.is_restored ? OTHER_RESTORED : 0));
+                          (peer->disk.is_restored ? OTHER_RESTORED : 0) |
+                          (peer->disk.retired != 0 ? OTHER_HAS_RETIRED : 0));
+    if (peer->disk.retired != 0) {
+        bytes_put_u64(row, peer->disk.retired);
+    }
     put_ranges(row, &peer->disk.lapsed);
 }
 

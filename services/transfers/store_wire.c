@@ -78,6 +78,14 @@ uint64_t store_testimony_counter(const struct store_header *header, struct bytes
     return entries.failed ? 0 : value;
 }
 
+struct disk_record store_testimony_record(const struct store_header *header,
+                                          struct bytes_reader entries) {
+    (void)bytes_get(&entries, header->count * sizeof(struct range) + sizeof(uint64_t));
+    struct disk_record record = {.id = bytes_get_u64(&entries)};
+    record.is_holder = bytes_get_u8(&entries) != 0;
+    return entries.failed ? (struct disk_record){} : record;
+}
+
 bool store_message_check(struct bytes_reader *reader, struct store_header *header_out) {
     header_out->to = bytes_get_u32(reader);
     header_out->from = bytes_get_u32(reader);
@@ -88,7 +96,7 @@ bool store_message_check(struct bytes_reader *reader, struct store_header *heade
     struct bytes_reader entries = *reader;
     struct store_entry entry;
     bool is_valid =
-        !reader->failed && header_out->kind >= STORE_OFFER && header_out->kind <= STORE_COUNTER;
+        !reader->failed && header_out->kind >= STORE_OFFER && header_out->kind <= STORE_GIVE_UP;
     for (uint32_t i = 0; is_valid && i < header_out->count; i++) {
         is_valid = store_entry_get(&entries, header_out->kind, &entry);
     }

@@ -13,7 +13,7 @@
  *          or u64 name hash, u64 generation (kinds 5 and 6)
  *          or u32 name, u32 instance, u32 digest, u32 clear (kind 8)
  *          or u64 disk, u64 generation in which it was last trusted (kind 9)
- *          or u64 name hash, u64 disk (kinds 11 to 13)
+ *          or u64 name hash, u64 disk (kinds 11 to 14)
  *
  *     1 OFFER    Fetch these ranges from the sender. Repeated with backoff until confirmed.
  *     2 RECEIPT  These ranges were fetched after the offer with this serial number; any other is
@@ -31,14 +31,16 @@
  *
  * The remaining kinds pass only between stores with has_quorum_writes (disk.h).
  *
- *     9 CHECK    What do you know about my disk?
+ *     9 CHECK    What do you know about my disk? The entry may be followed by a u8 enum purpose.
  *    10 TESTIMONY  The reply. The first entry is the range that the datagram covers, and the others
  *                are the lapses in it. They may be followed by u64: the highest counter that the
- *                sender has seen on that disk.
+ *                sender has seen on that disk; and that by u64: the disk that it has on record
+ *                under the name, and u8: whether that is a holder.
  *    11 REFILLED  Have you done your part to refill this disk's ranges?
  *    12 FATE     What has become of this disk. It can also say yes to a REFILLED.
  *    13 COUNTER  The disk has synced this value (disk_counter.c). A witness that has seen a
- *                higher one replies with that, and with the same entry. */
+ *                higher one replies with that, and with the same entry.
+ *    14 GIVE_UP  An operator has given up the disk that this one replaces (takeover.c). */
 #ifndef SERVICES_TRANSFERS_STORE_WIRE_H
 #define SERVICES_TRANSFERS_STORE_WIRE_H
 
@@ -59,7 +61,21 @@ enum store_message_kind {
     STORE_TESTIMONY,
     STORE_REFILLED,
     STORE_FATE,
-    STORE_COUNTER
+    STORE_COUNTER,
+    STORE_GIVE_UP
+};
+
+/* What a CHECK asks the witness to do first. */
+enum purpose {
+    PURPOSE_ASK = 0,
+    PURPOSE_RECORD, /* put this disk on record, since it has refilled its ranges */
+    PURPOSE_RETIRE  /* and retire its predecessor, since there were enough copies */
+};
+
+/* What a witness has on record under a name. */
+struct disk_record {
+    uint64_t id; /* 0: nothing, or it has not said */
+    bool is_holder;
 };
 
 enum {
@@ -67,7 +83,8 @@ enum {
     ANSWER_COMPLETE = 1 << 1,
     ANSWER_OWED = 1 << 2,   /* counts as an offer */
     ANSWER_SHARED = 1 << 3, /* the other owners have all that I have, so read any of us */
-    ANSWER_EARLY = 1 << 4   /* ask again: I may still accept writes that are not sent to you */
+    ANSWER_EARLY = 1 << 4,  /* ask again: I may still accept writes that are not sent to you */
+    ANSWER_CLAIMED = 1 << 5 /* it was complete before my restart, which is not confirmed yet */
 };
 
 enum { ANSWER_HOLDERS_MAX = 4, STORE_MESSAGE_BYTES_MAX = 1500 };
@@ -135,7 +152,7 @@ struct store_entry {
         } check; /* CHECK */
         struct {
             uint64_t member, id;
-        } disk; /* REFILLED, FATE, COUNTER */
+        } disk; /* REFILLED, FATE, COUNTER, GIVE_UP */
     };
     /* ANSWER */
     uint8_t flags;
@@ -156,6 +173,10 @@ bool store_entry_get(struct bytes_reader *reader, uint8_t kind, struct store_ent
 
 /* Returns the counter that follows the entries of a TESTIMONY, or 0 if there is none. */
 uint64_t store_testimony_counter(const struct store_header *header, struct bytes_reader entries);
+
+/* Returns the record that follows the counter. */
+struct disk_record store_testimony_record(const struct store_header *header,
+                                          struct bytes_reader entries);
 
 /* A name is its length as a u8 and its bytes. The state file uses these, too. */
 void store_name_put(struct bytes_writer *writer, const char *name);

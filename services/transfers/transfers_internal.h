@@ -36,6 +36,7 @@
  *     outgoing.c       builds datagrams
  *     witness.c        what has become of the other members' disks
  *     disk_counter.c   detects a disk that has gone back in time
+ *     takeover.c       when a new disk may speak for the data of its name
  *     roster.c         membership changes: who is up, restarted or evicted
  *     creation.c       to which store this member belongs
  *     standby.c        lets a founder ignore the rings while tokens are being chosen
@@ -121,6 +122,13 @@ static inline bool may_be_pending(const struct henge_transfers *transfers,
            peer->is_in_ring[HENGE_RING_NEXT] && !peer_is_steady(peer);
 }
 
+/* A fill does without such a member if enough current owners have had the range. Otherwise the
+ * brief rings of a cold start would make the disks that refill wait for each other. */
+static inline bool is_lost_former_owner(const struct owner_peers *owners,
+                                        const struct store_peer *peer) {
+    return peer_is_refilling(peer) && !owners_have(owners, peer);
+}
+
 /* quiet.c */
 typedef bool peer_test(const struct henge_transfers *transfers, const struct store_peer *peer);
 peer_test peer_is_quiet, peer_is_lagging;
@@ -175,6 +183,9 @@ void witness_removal(struct henge_transfers *transfers, struct store_peer *peer,
 void witness_marker(struct henge_transfers *transfers, struct store_peer *peer, bool is_new_record);
 /* Keeps the highest counter of the disk that is on record. */
 void witness_counter(struct store_peer *peer, uint64_t disk, uint64_t value);
+/* The peer has refilled this disk, which replaces the one on record unless that is newer. */
+void witness_takeover(struct henge_transfers *transfers, struct store_peer *peer, uint64_t disk,
+                      enum purpose purpose);
 void witness_step(struct henge_transfers *transfers);
 void witness_testify(struct henge_transfers *transfers, const struct store_peer *peer,
                      const struct store_header *header, const struct store_entry *entry);
@@ -198,6 +209,31 @@ void disk_counter_end(struct henge_transfers *transfers);
 static inline bool has_gone_back(const struct henge_transfers *transfers) {
     return transfers->disk.id != 0 && transfers->counter.outdated_disk == transfers->disk.id;
 }
+
+/* takeover.c */
+enum reception { RECEPTION_UNDECIDED, RECEPTION_ACCEPTED, RECEPTION_REFILLED, RECEPTION_REFUSED };
+
+void takeover_take_record(struct henge_transfers *transfers, struct disk_record record);
+/* Returns the lowest identity that a new disk may have. */
+uint64_t takeover_identity(const struct henge_transfers *transfers);
+/* Returns what becomes of a newcomer, once a majority has answered its check. */
+enum reception takeover_reception(const struct henge_transfers *transfers);
+/* Returns whether the copies of so many of the other owners have every acknowledged write. */
+bool takeover_has_enough(const struct henge_transfers *transfers, const struct owner_peers *owners,
+                         uint32_t copies);
+/* Returns whether everything that this disk stores can be refilled from members that are up. */
+bool takeover_may_delete(struct henge_transfers *transfers);
+/* Returns whether one of this member's ranges cannot be refilled until lost disks return. */
+bool takeover_lacks_disks(struct henge_transfers *transfers);
+void takeover_note_fill(struct henge_transfers *transfers, const struct plan *plan);
+/* The fills so far no longer count. */
+void takeover_start_over(struct henge_transfers *transfers);
+/* Returns whether this disk has refilled its ranges, and has yet to take over. */
+bool takeover_is_full(const struct henge_transfers *transfers);
+/* An operator has given up the previous disk of this member, which may be NULL or its own. */
+void takeover_give_up(struct henge_transfers *transfers, struct store_peer *peer);
+/* Returns whether this disk is to take over now, on the operator's word. */
+bool takeover_step(struct henge_transfers *transfers);
 
 /* roster.c */
 struct saved_peer {

@@ -96,7 +96,8 @@ static void verify_origin(const struct henge_transfers *transfers) {
 /* What the store tells other threads and other members must be true. */
 static void verify_claims(const struct henge_transfers *transfers) {
     const struct holdings *holdings = &transfers->holdings;
-    ASSERT(disk_is_admitted(&transfers->disk) || holdings->complete.count == 0);
+    ASSERT(!disk_is_in_doubt(&transfers->disk) || holdings->complete.count == 0);
+    ASSERT(!disk_is_refilling(&transfers->disk) || transfers->self->is_behind);
     ASSERT(transfers->self->is_behind || holdings_have_next(holdings));
     ASSERT(ranges_include(&holdings->complete, &transfers->settling.ranges));
     ASSERT(!disk_is_admitted(&transfers->disk) ||

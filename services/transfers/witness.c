@@ -10,14 +10,14 @@
 /* A member that stays ALIVE for this long has seen the ring, or has learned of its absence. */
 #define WATCHED_NS (30 * NS_PER_S)
 
-enum { ENTRY_BYTES = 16, OVERHEAD_BYTES = 40 /* the header and the counter */ };
+enum { ENTRY_BYTES = 16, OVERHEAD_BYTES = 48 /* the header, the counter and the record */ };
 
 static bool is_watching(const struct store_peer *peer) {
     return peer_is_paired(peer) && !peer->is_suspect && peer->marker.disk == peer->disk.id &&
            peer->marker.standing == STANDING_TRUSTED;
 }
 
-static bool can_claim(const struct store_peer *peer) {
+static bool is_holder(const struct store_peer *peer) {
     return peer_disk_is_covered(peer) && peer->disk.fate < FATE_EVICTED;
 }
 
@@ -30,7 +30,7 @@ bool witness_move(struct henge_transfers *transfers, struct store_peer *peer, st
                   bool is_loss) {
     /* A store that is being checked has only just started or returned, so its rings are unreliable.
      * Otherwise a loss always counts, because the member may have crashed a moment ago. */
-    if (!can_claim(peer) || transfers->disk.standing == STANDING_CHECKING ||
+    if (!is_holder(peer) || transfers->disk.standing == STANDING_CHECKING ||
         (!is_loss && is_watching(peer))) {
         return true;
     }
@@ -71,10 +71,22 @@ void witness_abstain(struct henge_transfers *transfers, struct store_peer *peer)
 
 void witness_adopt(struct henge_transfers *transfers, struct store_peer *peer, uint64_t disk) {
     peer->disk.id = disk;
-    peer->disk.counter = 0;
+    peer->disk.counter = peer->disk.retired = 0;
     peer->disk.fate = FATE_HOLDER;
     peer->disk.is_restored = false;
     witness_abstain(transfers, peer);
+}
+
+/* A restored disk may have writes that no refill brings, and an evicted one stays refused. */
+void witness_takeover(struct henge_transfers *transfers, struct store_peer *peer, uint64_t disk,
+                      enum purpose purpose) {
+    if (peer->is_foreign || disk <= peer->disk.id) {
+        return;
+    }
+    const bool retires = purpose == PURPOSE_RETIRE && is_holder(peer) && !peer->disk.is_restored;
+    const uint64_t retired = retires ? peer->disk.id : 0;
+    witness_adopt(transfers, peer, disk);
+    peer->disk.retired = retired;
 }
 
 void witness_counter(struct store_peer *peer, uint64_t disk, uint64_t value) {
@@ -130,9 +142,8 @@ void witness_marker(struct henge_transfers *transfers, struct store_peer *peer,
     if (marker->disk != 0 && marker->standing < STANDING_CLAIMING && marker->disk != disk->id) {
         return;
     }
-    /* Members that never knew its successor have accepted it, so either disk may lack writes. A
-     * process that was already running has instead kept its name against a newcomer. */
-    if (peer_is_superseded(peer) && peer->generation > disk->id) {
+    /* Members that never knew its successor have accepted it, so either disk may lack writes. */
+    if (peer_is_superseded(peer)) {
         witness_abstain(transfers, peer);
         return;
     }
@@ -187,13 +198,17 @@ static enum finding finding_of(const struct henge_transfers *transfers,
                                            [FATE_EVICTED] = FINDING_EVICTED,
                                            [FATE_RETIRED] = FINDING_RETIRED};
     const struct peer_disk *disk = &peer->disk;
+    /* An empty disk neither vouches nor objects. */
+    if (transfers->disk.is_newcomer) {
+        return FINDING_EMPTY;
+    }
     /* The disks of two stores cannot be compared, and only a store that is running may object. */
     if (peer->is_foreign) {
         const enum finding objection = disk->id != 0 ? FINDING_SUPERSEDED : FINDING_UNKNOWN;
         return transfers->self->marker.digest != 0 ? objection : FINDING_EMPTY;
     }
     if (disk->id > id) {
-        return FINDING_SUPERSEDED;
+        return disk->retired == id ? FINDING_RETIRED : FINDING_SUPERSEDED;
     }
     if (disk->id < id) {
         return transfers->holdings.complete.count + transfers->disk.claim.count > 0
@@ -236,5 +251,7 @@ void witness_testify(struct henge_transfers *transfers, const struct store_peer 
         message_add_range(&reply, lapsed->all[i]);
     }
     bytes_put_u64(&reply.writer, entry->check.disk == peer->disk.id ? peer->disk.counter : 0);
+    bytes_put_u64(&reply.writer, peer->is_foreign ? 0 : peer->disk.id);
+    bytes_put_u8(&reply.writer, is_holder(peer));
     message_flush(&reply);
 }

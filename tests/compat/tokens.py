@@ -78,7 +78,7 @@ def add_a_member_that_chooses(cluster):
     added = [{"name": f"n{joiner}", "zone": f"z{joiner % 2}"}]
     unchosen = cluster.ask(router, "plan", add=added)["after"]["ring_fingerprint"]
     before = cluster.ask(router, "ring")["next_fingerprint"]
-    cluster.start(joiner, NEW)
+    cluster.start(joiner, NEW, "--ring-token-choices=16")
     until(lambda: cluster.ask(router, "ring")["next_fingerprint"] in (before, unchosen)
           and "it has not chosen its tokens")
     cluster.activate(joiner)

@@ -36,6 +36,7 @@ static const struct verb verbs[] = {
     {"drain", "", "announce that this node is about to leave", verb_change},
     {"activate", "", "cancel a drain", verb_change},
     {"evict", "NAME...", "remove other members from the cluster", verb_evict},
+    {"give-up", "NAME...", "give up the lost disks of members of a store", verb_give_up},
     {"set-meta", "KEY=VALUE...", "set or remove this node's metadata", verb_change},
     {"set-weight", "N", "change this node's share of the ring", verb_change},
     {"set-health", "STATE", "report this node as healthy, slow or failing", verb_change},

@@ -1,12 +1,20 @@
 /* tests/model/disks/model.h - a model of which disk may speak for the data of a store with
  * has_quorum_writes. It does not use the library.
  *
- *     rules.c     the specification, which services/transfers does NOT follow yet
- *     released.c  the rules of 0.8.0, which services/transfers follows, and which fail
+ *     rules.c     the specification
+ *     released.c  the rules of 0.8.0, which fail
  *     operator.c  a careless operator, and the two assumptions that limit it
  *     judges.c    the clients, and the properties
  *     search.c    a breadth-first search of all states
  *     main.c      the runs, with their bounds
+ *
+ * services/transfers follows the specification for successors (takeover.c), except that:
+ *
+ * - All voters are witnesses, not only co-owners. Half of them must record a successor, and a
+ *   returning disk needs a majority's answers rather than a co-owner that agrees.
+ * - Identities are ordered, and a new one exceeds those that the witnesses report.
+ * - A successor that restarts is always emptied.
+ * - Two stores that both run are still merged, as in the variant STORES_MERGE.
  *
  * The ring is fixed, and has up to five members, two or three replicas, and three ranges. One key
  * is overwritten with a tombstone, which is then dropped. Any member may crash after any step, and

@@ -1,5 +1,5 @@
 /* tests/model/disks/released.c - the rules for disks of 0.8.0, as far as they apply to a fixed
- * ring. Each comment names its counterpart in services/transfers. The counters are left out, since
+ * ring. Each comment names its counterpart in that release. The counters are left out, since
  * no run of these rules copies a whole disk. */
 #include "tests/model/disks/model.h"
 

@@ -21,7 +21,7 @@ henge_unit_test(test_state_file TIER ci
 target_compile_definitions(test_state_file
     PRIVATE STATE_VECTORS="${PROJECT_SOURCE_DIR}/tests/vectors/state_file")
 set(quorum_sources test_creation.c test_departures.c test_directories.c test_usable_copies.c
-    test_cost.c test_alarms.c test_data_version.c
+    test_cost.c test_alarms.c test_takeover.c test_data_version.c
     test_old_disks.c test_quorum_writes.c test_retirement.c test_tidiness.c test_votes.c stores.c
     ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
 henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transfers simulation)
@@ -59,6 +59,11 @@ if(HENGE_SANITIZE STREQUAL "")
     henge_mutant_test(quorum WEIGHT_DROPS_BEFORE_HANDOFF departures/a_weight_of_0)
     henge_mutant_test(quorum PROVISIONAL_RANGE_KEPT departures/successors_fetch_again)
     henge_mutant_test(quorum UNPOLLED_RINGS_IGNORED departures/a_stalled_successor)
+    henge_mutant_test(quorum EMPTY_DISK_SUPERSEDES takeover/two_missing_mounts)
+    henge_mutant_test(quorum BARE_DISK_ACCEPTED takeover/keys_without)
+    henge_mutant_test(quorum TAKEOVER_UNRECORDED takeover/a_replacement_serves_only)
+    henge_mutant_test(quorum ANY_REFILL_RETIRES takeover/neither_disk)
+    henge_mutant_test(quorum RETIRED_WITHOUT_COPIES takeover/but_only_while)
     henge_mutant_test(quorum ALARMS_AWAIT_POLL alarms/a_hung_minority)
     henge_mutant_test(quorum UNWATCHED_TIME_IS_CALM alarms/a_short_pause)
     henge_mutant_test(quorum DISK_COUNTER_IGNORED snapshots/one_is_refused)

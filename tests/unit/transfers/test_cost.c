@@ -295,7 +295,12 @@ Test(cost, a_new_holder_is_not_saved_as_late_as_an_arrival) {
 }
 
 Test(cost, a_member_that_has_reported_its_ranges_keeps_them_in_a_crash) {
-    replace_disk();
+    form(MEMBERS);
+    stores_options.is_restored = true;
+    restart(1, 0);
+    stores_options.is_restored = false;
+    stores[1][0].is_stuck = true;
+    run(5 * SECOND);
     (void)refill_slowly();
     stores_copy_files(1, "", "old-");
     stores_stop(1);

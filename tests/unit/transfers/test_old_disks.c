@@ -82,10 +82,17 @@ static void evict_and_refuse(void) {
     cr_expect_null(condition_of(hosts[0].node, "members_down"), "it is an owner again");
 }
 
+/* It takes over without a refill, so its predecessor is not retired. */
+static void start_restored(int host, int seed) {
+    stores_options.is_restored = true;
+    start_with_disk(host, seed);
+    stores_options.is_restored = false;
+}
+
 static void use_another_disk_for_a_while(void) {
     stores_copy_files(LAST, "", "old-");
     stores_wipe(LAST);
-    start_empty(LAST, 0);
+    start_restored(LAST, 0);
     stores_settle();
     stores_stop(LAST);
     stores_copy_files(LAST, "old-", "");
@@ -212,7 +219,7 @@ Test(old_disks, so_is_one_that_only_an_absent_member_knows_to_be_superseded) {
     stores_stop(2);
     stores_stop(1);
     stores_copy_files(1, "", "old-");
-    start_empty(1, 0);
+    start_restored(1, 0);
     run(10 * SECOND);
     stores_stop(0);
     stores_stop(1);

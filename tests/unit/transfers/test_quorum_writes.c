@@ -235,22 +235,22 @@ Test(quorum_writes, a_store_that_has_missed_a_ring_claims_nothing) {
     cr_expect_eq(stores_complete_share(LAST), 0);
 }
 
-static void expect_nothing_kept(bool *option) {
+static void expect_nothing_kept(bool *option, enum henge_transfers_state state) {
     form(MEMBERS);
     *option = true;
     restart(1, 0);
     stores[1][0].is_stuck = true;
     run(20 * SECOND);
-    cr_expect_eq(state_of(1), HENGE_TRANSFERS_INCOMPLETE);
+    cr_expect_eq(state_of(1), state);
     cr_expect_eq(stores_complete_share(1), 0);
 }
 
 Test(quorum_writes, is_empty_overrides_the_saved_state) {
-    expect_nothing_kept(&stores_options.is_empty);
+    expect_nothing_kept(&stores_options.is_empty, HENGE_TRANSFERS_CHECKING);
 }
 
 Test(quorum_writes, so_does_is_restored) {
-    expect_nothing_kept(&stores_options.is_restored);
+    expect_nothing_kept(&stores_options.is_restored, HENGE_TRANSFERS_INCOMPLETE);
 }
 
 /* It cannot finish its handoff while an owner is down. */

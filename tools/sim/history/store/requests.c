@@ -18,8 +18,9 @@ static struct replicas replicas_of(const struct engine *via, uint32_t key) {
     const struct henge_view *view;
     struct henge_route route;
     henge_reader_begin(via->machine->reader, &view);
+    /* As in the example, a member coordinates requests whatever the state of its own disk. */
     const bool has_route =
-        engine_serves(via) &&
+        engine_is_open(via) && henge_transfers_sees_majority(via->transfers) &&
         henge_view_route(view, key_hash(key), STORE_REPLICAS, &route) == HENGE_OK;
     for (uint32_t i = 0; has_route && i < route.owners_count + route.pending_count; i++) {
         const bool is_current = i < route.owners_count;

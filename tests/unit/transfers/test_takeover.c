@@ -1,0 +1,275 @@
+/* When a new disk may speak for the data of its name (services/transfers/takeover.c). */
+#include "services/transfers/transfers_internal.h"
+#include "tests/unit/transfers/quorum_stores.h"
+
+static void init_takeover() {
+    init();
+    set_removal_delay(LONG_DELAY);
+}
+
+TestSuite(takeover, .init = init_takeover, .fini = stores_end, .timeout = STORES_LIMIT_S);
+
+/* Starts the stopped host on an empty directory, and keeps its files. */
+static void start_unmounted(int host, int seed) {
+    stores_copy_files(host, "", "real-");
+    stores_wipe(host);
+    start_empty(host, seed);
+}
+
+static void mount_and_restart(int host, int seed) {
+    stores_stop(host);
+    stores_wipe(host);
+    stores_copy_files(host, "real-", "");
+    start_with_disk(host, seed);
+}
+
+static void stop_all(int count) {
+    for (int i = 0; i < count; i++) {
+        stores_stop(i);
+    }
+}
+
+static void expect_all_complete(int count) {
+    run(30 * SECOND);
+    for (int i = 0; i < count; i++) {
+        cr_expect_eq(state_of(i), HENGE_TRANSFERS_COMPLETE, "h%d", i);
+        cr_expect_null(condition_of(hosts[i].node, "disks_missing"), "h%d", i);
+    }
+}
+
+static void expect_no_service(int host) {
+    cr_expect_eq(state_of(host), HENGE_TRANSFERS_CHECKING, "h%d", host);
+    cr_expect_eq(stores_complete_share(host), 0, "h%d", host);
+}
+
+/* --- One disk at a time --- */
+
+Test(takeover, a_replacement_serves_nothing_until_it_has_all_of_its_ranges) {
+    form(MEMBERS);
+    stores_stop(LAST);
+    start_unmounted(LAST, 0);
+    stores[LAST][0].is_stuck = true;
+    run(5 * SECOND);
+    cr_assert_eq(henge_transfers_arrived(stores[LAST][0].transfers, 1), HENGE_OK);
+    run(30 * SECOND);
+    expect_no_service(LAST);
+    cr_expect_null(condition_of(hosts[0].node, "disks_missing"));
+    cr_expect_eq(henge_transfers_waits_for(stores[0][0].transfers, nullptr, 0), 1);
+}
+
+Test(takeover, until_then_its_predecessor_can_return_with_its_ranges) {
+    form(MEMBERS);
+    stores_stop(LAST);
+    start_unmounted(LAST, 0);
+    stores[LAST][0].is_stuck = true;
+    run(30 * SECOND);
+    mount_and_restart(LAST, 0);
+    stores[LAST][0].is_stuck = true;
+    expect_all_complete(MEMBERS);
+    cr_expect_eq(stores[LAST][0].discards, 0);
+}
+
+Test(takeover, a_replacement_that_restarts_deletes_what_it_has_fetched) {
+    form(MEMBERS);
+    stores_stop(LAST);
+    start_unmounted(LAST, 0);
+    stores[LAST][0].is_stuck = true;
+    run(10 * SECOND);
+    cr_expect_eq(stores[LAST][0].discards, 0);
+    restart(LAST, 0);
+    expect_all_complete(MEMBERS);
+    cr_expect_eq(stores[LAST][0].discards, 1);
+    cr_expect_eq(stores[LAST][0].fetches_before_discard, 0);
+}
+
+static bool drop_all_once_full(struct host_datagram *) {
+    return !takeover_is_full(stores[LAST][0].transfers);
+}
+
+Test(takeover, a_replacement_serves_only_once_the_others_have_recorded_it) {
+    form(MEMBERS);
+    stores_stop(LAST);
+    start_unmounted(LAST, 0);
+    hosts_tap = drop_all_once_full;
+    for (int tick = 0; stores[LAST][0].transfers->holdings.complete.count == 0; tick++) {
+        cr_assert_lt(tick, 1000);
+        stores_run(20);
+    }
+    stores_run(1500);
+    cr_expect_eq(state_of(LAST), HENGE_TRANSFERS_CHECKING);
+    hosts_tap = nullptr;
+    expect_all_complete(MEMBERS);
+}
+
+Test(takeover, a_clock_in_the_past_does_not_keep_a_replacement_out) {
+    form(3);
+    stores_stop(2);
+    stores_wipe(2);
+    run(30 * SECOND);
+    hosts[2].clock_error_ms = -INT64_C(25) * 365 * 86400 * 1000;
+    start_empty(2, -1);
+    run(2 * SECOND);
+    hosts[2].clock_error_ms = 0;
+    cr_assert_eq(host_join(2, 0, HOSTS_WAIT_MS), HENGE_OK);
+    expect_all_complete(3);
+    restart(2, 0);
+    expect_all_complete(3);
+}
+
+Test(takeover, keys_without_henges_files_are_refused_only_under_the_name_of_a_holder) {
+    form(3);
+    start_with_disk(3, 0);
+    expect_all_complete(4);
+    stores_stop(2);
+    stores_wipe(2);
+    start_with_disk(2, 0);
+    run(10 * SECOND);
+    cr_assert_eq(state_of(2), HENGE_TRANSFERS_REFUSED);
+    cr_expect(has_cause(2, "disk_refused", "files are missing"));
+    cr_expect_eq(stores[2][0].deletes, 0);
+    stores_options.is_restored = true;
+    restart(2, 0);
+    expect_all_complete(4);
+}
+
+/* --- A predecessor returns after the takeover --- */
+
+static void replace_for_a_while(int host) {
+    stores_stop(host);
+    start_unmounted(host, 0);
+    run(30 * SECOND);
+    cr_assert_eq(state_of(host), HENGE_TRANSFERS_COMPLETE);
+}
+
+Test(takeover, a_retired_predecessor_is_emptied_even_after_the_witnesses_have_restarted) {
+    form(3);
+    replace_for_a_while(2);
+    cut_power(3);
+    run(10 * SECOND);
+    mount_and_restart(2, 0);
+    expect_all_complete(3);
+    cr_expect_eq(stores[2][0].discards, 1);
+    cr_expect_eq(stores[2][0].fetches_before_discard, 0);
+}
+
+Test(takeover, but_only_while_enough_copies_are_up) {
+    form(3);
+    replace_for_a_while(2);
+    stores_stop(1);
+    mount_and_restart(2, 0);
+    run(60 * SECOND);
+    expect_no_service(2);
+    cr_expect_eq(stores[2][0].discards, 0);
+    start_with_disk(1, 0);
+    expect_all_complete(3);
+    cr_expect_eq(stores[2][0].discards, 1);
+}
+
+/* --- Several disks --- */
+
+/* h2 keeps its disk. */
+static void lose_two_of_three() {
+    form(3);
+    stop_all(3);
+    start_unmounted(0, -1);
+    start_unmounted(1, 0);
+    start_with_disk(2, 0);
+    run(60 * SECOND);
+}
+
+Test(takeover, two_missing_mounts_make_their_ranges_unavailable_until_one_returns) {
+    lose_two_of_three();
+    expect_no_service(0);
+    expect_no_service(1);
+    for (int i = 0; i < 3; i++) {
+        cr_expect(has_cause(i, "disks_missing", "h0") && has_cause(i, "disks_missing", "h1"));
+    }
+    mount_and_restart(0, 2);
+    expect_all_complete(3);
+    cr_expect_eq(stores[0][0].discards, 0);
+}
+
+Test(takeover, or_until_an_operator_gives_them_up) {
+    lose_two_of_three();
+    cr_expect_eq(henge_node_give_up_disk(hosts[0].node, "h2"), HENGE_NOT_FOUND);
+    cr_expect_eq(henge_node_give_up_disk(hosts[0].node, "nobody"), HENGE_NOT_FOUND);
+    cr_assert_eq(henge_node_give_up_disk(hosts[0].node, "h0"), HENGE_OK);
+    cr_assert_eq(henge_node_give_up_disk(hosts[0].node, "h1"), HENGE_OK);
+    expect_all_complete(3);
+}
+
+/* The other may have the only copy of a write, although the operator has not named it. */
+Test(takeover, neither_disk_is_emptied_after_one_has_been_given_up) {
+    lose_two_of_three();
+    cr_assert_eq(henge_node_give_up_disk(hosts[2].node, "h0"), HENGE_OK);
+    expect_all_complete(3);
+    mount_and_restart(1, 2);
+    run(20 * SECOND);
+    cr_expect_eq(state_of(1), HENGE_TRANSFERS_REFUSED);
+    mount_and_restart(0, 2);
+    run(20 * SECOND);
+    cr_expect_eq(stores[0][0].deletes + stores[1][0].deletes, 0);
+}
+
+static void boot_before_the_mounts(int count) {
+    form(count);
+    stop_all(count);
+    for (int i = 0; i < count; i++) {
+        start_unmounted(i, i == 0 ? -1 : 0);
+    }
+    run(20 * SECOND);
+    for (int i = 0; i < count; i++) {
+        mount_and_restart(i, (i + 1) % count);
+        run(20 * SECOND);
+    }
+    expect_all_complete(count);
+}
+
+Test(takeover, members_that_boot_before_their_mounts_accept_the_real_disks) {
+    boot_before_the_mounts(3);
+}
+
+Test(takeover, so_do_seven) {
+    boot_before_the_mounts(7);
+}
+
+/* The string has each member's zone. After a power failure, those of zone c return empty. */
+static void lose_zone(const char *zones) {
+    const int count = (int)strlen(zones);
+    for (int i = 0; i < count; i++) {
+        hosts[i].config.zone[0] = zones[i];
+    }
+    form(count);
+    stop_all(count);
+    for (int i = 0; i < count; i++) {
+        (zones[i] == 'c' ? start_unmounted : start_with_disk)(i, i == 0 ? -1 : 0);
+    }
+    run(30 * SECOND);
+    expect_all_complete(count);
+}
+
+Test(takeover, a_zone_of_half_the_members_refills_without_a_command) {
+    lose_zone("abbccc");
+}
+
+Test(takeover, so_does_a_larger_one) {
+    lose_zone("abbccccc");
+}
+
+Test(takeover, one_of_two_copies_is_enough) {
+    stores_options.replicas = 2;
+    form(3);
+    replace_for_a_while(2);
+}
+
+Test(takeover, a_lost_only_copy_has_to_be_given_up) {
+    stores_options.replicas = 1;
+    form(3);
+    stores_stop(2);
+    start_unmounted(2, 0);
+    run(60 * SECOND);
+    expect_no_service(2);
+    cr_expect(has_cause(2, "disks_missing", "h2"));
+    cr_assert_eq(henge_node_give_up_disk(hosts[0].node, "h2"), HENGE_OK);
+    expect_all_complete(3);
+}
