@@ -156,6 +156,16 @@ enum henge_status henge_down_members_get(struct henge_node *node,
     return copy_list(node, true, members_out, capacity, count_out);
 }
 
+/* Like caller_struct_is_known, but only the first element of an array has to state its size. */
+static bool is_known(const struct henge_down_member *member, size_t element_bytes) {
+    for (size_t i = sizeof(*member); i < element_bytes; i++) {
+        if (((const char *)member)[i] != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
 enum henge_status henge_down_members_restore(struct henge_node *node,
                                              const struct henge_down_member *members,
                                              size_t count) {
@@ -166,7 +176,8 @@ enum henge_status henge_down_members_restore(struct henge_node *node,
     for (size_t i = 0; i < count; i++) {
         const struct henge_down_member *member = conditions_call_at(&call, i);
         if (member->name[0] == '\0' || memchr(member->name, '\0', sizeof(member->name)) == NULL ||
-            memchr(member->zone, '\0', sizeof(member->zone)) == NULL) {
+            memchr(member->zone, '\0', sizeof(member->zone)) == NULL ||
+            !is_known(member, members->size_bytes)) {
             return HENGE_INVALID;
         }
     }

@@ -297,6 +297,19 @@ Test(conditions, restored_members_are_down_until_a_peer_knows_better) {
     expect_all_healthy();
 }
 
+Test(conditions, members_with_unknown_fields_are_not_restored) {
+    struct {
+        struct henge_down_member known;
+        uint64_t added;
+    } saved[] = {{.known = {.size_bytes = sizeof(*saved), .name = "x"}},
+                 {.known = {.name = "y"}, .added = 1}};
+    begin(2);
+    cr_expect_eq(henge_down_members_restore(hosts[0].node, &saved->known, 2), HENGE_INVALID);
+    cr_expect_eq(down_count(0), 0);
+    saved[1].added = 0;
+    cr_expect_eq(henge_down_members_restore(hosts[0].node, &saved->known, 2), HENGE_OK);
+}
+
 /* Starts a host that remembers the others as alive, in the given generations. */
 static void restart(int host, int seed, const uint64_t *generations) {
     struct henge_down_member known[HOSTS_MAX];
