@@ -8,6 +8,7 @@
 #include <string.h>
 
 #define BAD_UTF16 "is UTF-16, but is damaged or too large; save it as UTF-8"
+#define MIXED_TEXT "starts as UTF-16, but ends in another encoding; save all of it as UTF-8"
 
 constexpr size_t UTF8_MARK_BYTES = sizeof(PLAIN_TEXT_MARK) - 1;
 constexpr size_t UTF16_MARK_BYTES = 2;
@@ -18,6 +19,13 @@ static bool is_utf16(struct plain_span start) {
             memcmp(start.bytes, "\xfe\xff", UTF16_MARK_BYTES) == 0);
 }
 
+/* Lines of ASCII that were appended to UTF-16LE decode as characters from U+3000 on, and their last
+ * line feed as one in U+0Axx (Gurmukhi or Gujarati). Real text does not end in such a pair. */
+static bool ends_in_ascii_lines(const char *text, size_t size) {
+    const uint8_t *end = (const uint8_t *)text + size;
+    return size >= 6 && end[-6] >= 0xe3 && end[-3] == 0xe0 && (end[-2] & 0xfc) == 0xa8;
+}
+
 static const char *utf16_convert(iconv_t converter, struct plain_span *input, bool is_last,
                                  char *text, size_t *size, size_t capacity) {
     char *from = (char *)input->bytes, *to = text + *size;
@@ -25,6 +33,9 @@ static const char *utf16_convert(iconv_t converter, struct plain_span *input, bo
     const bool is_converted = iconv(converter, &from, &input->size, &to, &space) != (size_t)-1;
     input->bytes = from;
     *size = (size_t)(to - text);
+    if (is_converted && is_last && ends_in_ascii_lines(text, *size)) {
+        return MIXED_TEXT;
+    }
     /* EINVAL: the input ends within a character. */
     return is_converted || (errno == EINVAL && !is_last) ? nullptr : BAD_UTF16;
 }

@@ -55,10 +55,13 @@ class LookupStream(DaemonTest):
             keys = "".join(f"{prefix}{number}\n" for number in range(300000))  # several buffers
             self.assertEqual(self.stream(keys.encode(encoding)).stdout,
                              keys.replace("\n", "\tn0\n").encode())
+        for key in "\u6f22\u4e0a", "\u0a2a\u0a70":  # in UTF-16, they have the byte of a line feed
+            self.assertEqual(self.stream(key.encode("utf-16")).stdout, f"{key}\tn0\n".encode())
         wide = "a\n".encode("utf-16")
         for data, complaint in ((b"a\nJ\xf6rg\nz\n", b": the input is not UTF-8"),
                                 (b"a\nb\0\nz\n", b": the input has a NUL byte"),
                                 (b"a\nb\rc\nz\n", b": the input has lines that end in CR alone"),
+                                (wide + b"bb\ncc\n", b": the input starts as UTF-16, but ends"),
                                 (wide + b"z", b": the input is UTF-16, but is damaged"),
                                 (wide + b"\xdc\xdcz\0", b": the input is UTF-16, but is damaged"),
                                 (b"a\n" + b"b" * 2**20 + b"\nz\n", b" is 1 MiB"),
