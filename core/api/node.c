@@ -21,6 +21,7 @@
 #include "core/background/seed_names.h"
 #include "core/background/view_publisher.h"
 #include "core/events/subscriptions.h"
+#include "core/storage/keys_file.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -109,6 +110,10 @@ static enum henge_status node_prepare(struct henge_node *node, char *reason, siz
         return status;
     }
     maintenance_open(node);
+    if (node->config.data_dir[0] != '\0' &&
+        !keys_file_protect(&node->config, &node->runtime->maintainer.log, reason, capacity)) {
+        return HENGE_INVALID;
+    }
     if (node->files.has_unusable_keys) {
         snprintf(reason, capacity, KEY_SET_RELABEL_PROBLEM);
         return HENGE_INVALID;

@@ -2,8 +2,14 @@
 #include "core/storage/keys_file.h"
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "core/config/secret_file.h"
 #include "core/storage/data_file.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 static const char header[] = "# henge keys: secret\n";
 
@@ -70,4 +76,44 @@ enum henge_status keys_file_write(const char *directory, const char *name,
     explicit_bzero(text, sizeof(text));
     explicit_bzero(&content, sizeof(content));
     return status;
+}
+
+/* Returns an error number. Some file systems ignore a new mode without reporting it. */
+static int restrict_to_owner(int fd) {
+    struct stat status;
+    if (fchmod(fd, 0600) != 0 || fstat(fd, &status) != 0) {
+        return errno;
+    }
+    return (status.st_mode & (S_IROTH | S_IWOTH)) == 0 ? 0 : ENOTSUP;
+}
+
+bool keys_file_protect(const struct henge_config *config, const struct henge_log *log,
+                       char *reason_out, size_t reason_bytes) {
+    static const char *const suffixes[] = {"keys", "keys.new", "keys.unused"};
+    for (size_t i = 0; i < sizeof(suffixes) / sizeof(suffixes[0]); i++) {
+        const struct data_file file = {
+            .directory = config->data_dir, .name = config->name, .suffix = suffixes[i]};
+        char path[DATA_PATH_BYTES];
+        struct exposure exposure;
+        const int fd =
+            secret_file_open(data_file_path(&file, path), O_NONBLOCK | O_NOCTTY, &exposure);
+        const int error = exposure.remedy != nullptr ? restrict_to_owner(fd) : 0;
+        if (fd >= 0) {
+            close(fd);
+        }
+        if (exposure.remedy == nullptr) {
+            continue;
+        }
+        const struct exposure_cause cause = exposure_cause(exposure, "data_dir", path);
+        if (error != 0) {
+            snprintf(reason_out, reason_bytes, "%s, and its mode cannot be changed: %s; %s",
+                     cause.text, strerror(error), exposure.remedy);
+            return false;
+        }
+        log_write(log, HENGE_LOG_WARN,
+                  "%s: %s; changed its mode to 600. Rotate the cluster key if another user may "
+                  "have read it",
+                  config->name, cause.text);
+    }
+    return true;
 }

@@ -14,6 +14,8 @@ from tests.harness.daemons import Daemon, henge  # noqa: E402
 from tests.harness.namespaces import enter_namespaces, shell  # noqa: E402
 from tests.harness.waiting import until  # noqa: E402
 
+FLAGS = "--config", "conf", "--name", "n", "--bind", "127.0.0.1:0", "--data-dir", "/run/data"
+
 
 def refusal(*flags):
     """Returns why --validate fails, or ""."""
@@ -78,6 +80,22 @@ def rotation(daemon):
     assert "key and ring_salt" in henge("keygen", "--like", "half").stderr
 
 
+def restored_keys(daemon):
+    """A restore has lost the modes of the files in data_dir."""
+    daemon.close()
+    shell("chmod 644 data/n.keys && cp data/n.keys data/n.keys.unused")
+    shell("mount --bind data/n.keys data/n.keys")
+    make_read_only("data/n.keys")
+    done = subprocess.run([f"{TOOLS}/henged", "--control", "/run/n.sock", *FLAGS],
+                          capture_output=True, text=True, timeout=60)
+    assert done.returncode != 0 and "its mode cannot be changed" in done.stderr, done
+    shell("umount data/n.keys")
+    daemon.start(*FLAGS)
+    await_status(daemon, "secret_exposed", is_present=False)
+    for path in "data/n.keys", "data/n.keys.unused":
+        assert os.stat(path).st_mode & 0o777 == 0o600, path
+
+
 def config_file(daemon):
     original = Path("conf").read_text()
     Path("conf").write_text(Path("new").read_text())
@@ -95,11 +113,13 @@ os.chdir("/run")
 henge("keygen", "key").check_returncode()
 mounts()
 Path("conf").write_text("key_file = key\n")
+os.mkdir("data")
 node = Daemon("n")
 try:
-    node.start("--config", "conf", "--name", "n", "--bind", "127.0.0.1:0")
+    node.start(*FLAGS)
     await_status(node, "secret_exposed", is_present=False)
     rotation(node)
     config_file(node)
+    restored_keys(node)
 finally:
     node.close()
