@@ -3,8 +3,11 @@
 
 #include "base/plain_text.h"
 
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #define NO_BLOCK                                                                                   \
     "contains no PEM block in UTF-8; convert it to PEM with openssl x509, pkey or pkcs12, or "     \
@@ -61,4 +64,35 @@ const char *pem_extract(char *bytes, size_t *size, size_t capacity) {
         explicit_bzero(bytes + *size, capacity - *size);
     }
     return problem;
+}
+
+static bool has_private_key(int fd) {
+    static const char label[] = "PRIVATE KEY-----";
+    char bytes[4096];
+    size_t matched = 0;
+    for (ssize_t count; label[matched] != '\0' && (count = read(fd, bytes, sizeof(bytes))) > 0;) {
+        for (ssize_t i = 0; i < count && label[matched] != '\0'; i++) {
+            if (bytes[i] == label[matched]) {
+                matched++;
+            } else if (bytes[i] != '\0') { /* in UTF-16, every other byte is a NUL */
+                matched = bytes[i] == label[0] ? 1 : 0;
+            }
+        }
+    }
+    explicit_bzero(bytes, sizeof(bytes));
+    return label[matched] == '\0';
+}
+
+bool pem_file_has_private_key(const char *path) {
+    struct stat status;
+    if (stat(path, &status) != 0 || !S_ISREG(status.st_mode)) {
+        return false;
+    }
+    const int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0) {
+        return false;
+    }
+    const bool has_key = has_private_key(fd);
+    close(fd);
+    return has_key;
 }

@@ -12,4 +12,8 @@
  * Returns NULL, or an error that completes a sentence. */
 const char *pem_extract(char *bytes, size_t *size, size_t capacity);
 
+/* Returns whether the path names a regular file with a private key, even in a comment. Such a file
+ * is a secret, whichever setting names it. It may block, but leaves a pipe intact. */
+bool pem_file_has_private_key(const char *path);
+
 #endif

@@ -1,11 +1,13 @@
 /* core/background/secret_watch.c - see secret_watch.h. */
 #include "core/background/secret_watch.h"
+#include "base/pem.h"
 #include "core/config/config.h"
 #include "core/config/secret_file.h"
 #include "core/diagnostics/condition_text.h"
 #include "core/health/conditions.h"
 #include "core/runtime/registry.h"
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -21,7 +23,7 @@ struct watched_file {
 static enum henge_status add(struct henge_node *node, struct watched_file *file) {
     for (size_t i = 0; i < HENGE_WATCHED_SECRETS_MAX; i++) {
         struct watched_file *none = nullptr;
-        /* Release: pairs with the acquire in find_in_watched. */
+        /* Release: pairs with the acquire in watched_at. */
         if (atomic_compare_exchange_strong_explicit(&node->secrets.files[i], &none, file,
                                                     memory_order_release, memory_order_relaxed)) {
             return HENGE_OK;
@@ -85,6 +87,12 @@ static bool names_descriptor(const char *path) {
            strcmp(path, "/dev/stdin") == 0;
 }
 
+/* A file of certificates is a secret only while it also has a private key. */
+static bool holds_secret(const char *setting, const char *path) {
+    return (fnmatch("*cert_file", setting, 0) != 0 && fnmatch("*[._]ca_file", setting, 0) != 0) ||
+           pem_file_has_private_key(path);
+}
+
 /* Returns whether the file is exposed, and then describes it in *out. */
 static bool find(const char *setting, const char *path, struct exposed_secret *out) {
     struct exposure exposure;
@@ -96,45 +104,85 @@ static bool find(const char *setting, const char *path, struct exposed_secret *o
     if (fd >= 0) {
         close(fd);
     }
-    if (exposure.remedy != nullptr) {
-        CONDITION_CAUSE(out, "this node could not restart: %.350s",
-                        exposure_cause(exposure, setting, path).text);
-        out->remedy = exposure.remedy;
-    }
-    return exposure.remedy != nullptr;
-}
-
-/* Only a network store reads these files. Without a key file, the key is in the certificate's. */
-static bool find_in_store(const struct henge_config *config, struct exposed_secret *out) {
-    const char *url = config->topology_store;
-    if (strstr(url, "://") == nullptr || starts_with(url, "file://")) {
+    if (exposure.remedy == nullptr || !holds_secret(setting, path)) {
         return false;
     }
-    return find("topology.password_file", config->topology_password_file, out) ||
-           (config->topology_key_file[0] != '\0'
-                ? find("topology.key_file", config->topology_key_file, out)
-                : find("topology.cert_file", config->topology_cert_file, out));
+    CONDITION_CAUSE(out, "this node could not restart: %.350s",
+                    exposure_cause(exposure, setting, path).text);
+    out->remedy = exposure.remedy;
+    return true;
 }
 
-/* The file may name another key_file by now, as it does after a key rotation. */
-static bool find_in_config(const struct watched_file *file, struct exposed_secret *out) {
+/* The files that the library's settings name. Only a network store reads those of the topology. */
+static const struct {
+    const char *setting;
+    size_t offset;
+    bool is_of_store;
+} own_files[] = {
+    {"key_file", offsetof(struct henge_config, key_file), false},
+    {"topology.password_file", offsetof(struct henge_config, topology_password_file), true},
+    {"topology.key_file", offsetof(struct henge_config, topology_key_file), true},
+    {"topology.cert_file", offsetof(struct henge_config, topology_cert_file), true},
+    {"topology.ca_file", offsetof(struct henge_config, topology_ca_file), true},
+};
+constexpr size_t OWN_FILES = sizeof(own_files) / sizeof(own_files[0]);
+
+static bool is_read_with(size_t index, const char *store_url) {
+    return !own_files[index].is_of_store ||
+           (strstr(store_url, "://") != nullptr && !starts_with(store_url, "file://"));
+}
+
+static bool find_in_own(const struct henge_config *config, struct exposed_secret *out) {
+    for (size_t i = 0; i < OWN_FILES; i++) {
+        if (is_read_with(i, config->topology_store) &&
+            find(own_files[i].setting, (const char *)config + own_files[i].offset, out)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const struct watched_file *watched_at(struct henge_node *node, size_t index) {
+    /* Acquire: pairs with the release in add. */
+    return atomic_load_explicit(&node->secrets.files[index], memory_order_acquire);
+}
+
+/* Any watched setting may name another file by now, as key_file does after a key rotation. */
+static bool find_in_config(struct henge_node *node, const struct watched_file *file,
+                           struct exposed_secret *out) {
     struct stat status;
     if (names_descriptor(file->path) || stat(file->path, &status) != 0 ||
         !S_ISREG(status.st_mode)) {
         return false; /* reading a pipe would block */
     }
-    const struct config_secrets secrets = config_file_secrets(file->path);
-    return (secrets.has_inline && find(file->setting, file->path, out)) ||
-           find("key_file", secrets.key_file, out);
+    struct config_value values[OWN_FILES + HENGE_WATCHED_SECRETS_MAX + 1] = {};
+    size_t count = 0;
+    for (; count < OWN_FILES; count++) {
+        values[count].setting = own_files[count].setting;
+    }
+    for (size_t i = 0; i < HENGE_WATCHED_SECRETS_MAX; i++) {
+        const struct watched_file *watched = watched_at(node, i);
+        if (watched != nullptr && !watched->is_config) {
+            values[count++].setting = watched->setting;
+        }
+    }
+    struct config_value *store = &values[count];
+    store->setting = "topology.store";
+    bool is_found =
+        config_file_secrets(file->path, values, count + 1) && find(file->setting, file->path, out);
+    const char *url = store->text[0] != '\0' ? store->text : node->config.topology_store;
+    for (size_t i = 0; i < count && !is_found; i++) {
+        is_found = (i >= OWN_FILES || is_read_with(i, url)) &&
+                   find(values[i].setting, values[i].text, out);
+    }
+    return is_found;
 }
 
-static bool find_in_watched(struct secret_watch *secrets, struct exposed_secret *out) {
+static bool find_in_watched(struct henge_node *node, struct exposed_secret *out) {
     for (size_t i = 0; i < HENGE_WATCHED_SECRETS_MAX; i++) {
-        /* Acquire: pairs with the release in add. */
-        const struct watched_file *file =
-            atomic_load_explicit(&secrets->files[i], memory_order_acquire);
-        if (file != nullptr &&
-            (file->is_config ? find_in_config(file, out) : find(file->setting, file->path, out))) {
+        const struct watched_file *file = watched_at(node, i);
+        if (file != nullptr && (file->is_config ? find_in_config(node, file, out)
+                                                : find(file->setting, file->path, out))) {
             return true;
         }
     }
@@ -143,9 +191,7 @@ static bool find_in_watched(struct secret_watch *secrets, struct exposed_secret 
 
 void secret_watch_run(struct henge_node *node) {
     struct exposed_secret found = {};
-    const bool is_found = find("key_file", node->config.key_file, &found) ||
-                          find_in_store(&node->config, &found) ||
-                          find_in_watched(&node->secrets, &found);
+    const bool is_found = find_in_own(&node->config, &found) || find_in_watched(node, &found);
     if (!is_found && !node->secrets.has_reported) {
         return; /* a healthy idle node is not woken */
     }

@@ -33,12 +33,14 @@ const char *config_find_not_utf8(const struct henge_config *config);
 
 enum { KEY_PATH_BYTES = 2 * HENGE_PATH_BYTES };
 
-struct config_secrets {
-    bool has_inline;               /* it sets key or ring_salt */
-    char key_file[KEY_PATH_BYTES]; /* as henge_config_load would find it; empty if it names none */
+struct config_value {
+    const char *setting;       /* the library's or the application's */
+    char text[KEY_PATH_BYTES]; /* empty unless the file sets it */
 };
 
-/* Reads a config file, so it may block. One that cannot be read has no secrets. */
-struct config_secrets config_file_secrets(const char *path);
+/* Reads the values of some settings from a config file, so it may block. key_file and the
+ * application's settings are paths, which may be relative to that file. Returns whether it sets key
+ * or ring_salt. A file that cannot be read sets nothing. */
+bool config_file_secrets(const char *path, struct config_value *values, size_t count);
 
 #endif

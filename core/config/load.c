@@ -162,21 +162,41 @@ unsigned henge_config_find_line(const char *path, const char *key) {
     return number;
 }
 
-struct config_secrets config_file_secrets(const char *path) {
-    struct config_secrets secrets = {};
+static void value_take(const char *path, const struct config_line *line,
+                       const struct setting *setting, struct config_value *value) {
+    char text[CONFIG_VALUE_BYTES];
+    if (setting == nullptr || setting->type == &type_key_file) {
+        (void)key_file_find(path, line->value, value->text);
+        return;
+    }
+    snprintf(text, sizeof(text), "%s", line->value);
+    const char *plain = typed_unquote(text);
+    snprintf(value->text, sizeof(value->text), "%.*s", (int)sizeof(value->text) - 1,
+             plain != nullptr ? plain : "");
+}
+
+bool config_file_secrets(const char *path, struct config_value *values, size_t count) {
     struct report unused = {};
     struct config_file file;
+    char folded[CONFIG_KEY_BYTES];
+    bool has_inline = false;
     const bool is_read = config_file_read(path, &file, &unused) == HENGE_OK;
     for (size_t i = 0; is_read && i < file.count; i++) {
         const struct config_line *line = &file.lines[i];
-        const struct setting *setting = line->key != nullptr ? setting_find(line->key) : nullptr;
-        secrets.has_inline |= is_secret(setting);
-        if (setting != nullptr && setting->type == &type_key_file) {
-            (void)key_file_find(path, line->value, secrets.key_file);
+        if (line->key == nullptr) {
+            continue;
+        }
+        const struct setting *setting = setting_find(line->key);
+        has_inline |= is_secret(setting);
+        typed_key_fold(line->key, folded);
+        for (size_t j = 0; j < count; j++) {
+            if (typed_is_word(folded, values[j].setting)) {
+                value_take(path, line, setting, &values[j]);
+            }
         }
     }
     explicit_bzero(file.bytes, sizeof(file.bytes));
-    return secrets;
+    return has_inline;
 }
 
 /* ---- the environment ---- */

@@ -85,14 +85,21 @@ def invalid_settings(driver, directory):
 
 def exposed_credentials(driver, directory):
     url, public, private = "etcds://127.0.0.1:2379", directory / "public", directory / "private"
+    both, wide = directory / "both", directory / "wide"
+    for path, encoding in (both, "utf-8"), (wide, "utf-16"):
+        path.write_text("-----END CERTIFICATE-----\n-----BEGIN PRIVATE KEY-----\n", encoding)
+        path.chmod(0o644)
     for path, mode in (public, 0o644), (private, 0o640):
         path.write_text(f"user:{SECRET}")
         path.chmod(mode)
     directory.chmod(0o755)
     for credentials, setting in (({"password": public}, "password_file"),
                                  ({"cert": private, "key": public}, "key_file"),
-                                 ({"cert": public}, "cert_file")):  # which then has the key
-        expect(driver.try_open(url, **credentials), "INVALID", f'{setting}: "{public}" holds')
+                                 ({"cert": both}, "cert_file"),
+                                 ({"cert": both, "key": private}, "cert_file"),
+                                 ({"ca": wide}, "ca_file")):
+        path = credentials[setting.removesuffix("_file")]
+        expect(driver.try_open(url, **credentials), "INVALID", f'{setting}: "{path}" holds')
     driver.open(url, ca=public, cert=public, key=private, password=private)
     directory.chmod(0o700)
 

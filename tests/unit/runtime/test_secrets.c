@@ -15,6 +15,7 @@
 
 #define KEY_LINE "key = 000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n"
 #define SALT_LINE "ring_salt = a0a1a2a3a4a5a6a7a8a9aaabacadaeaf\n"
+#define STORE_LINE "topology.store = etcds://127.0.0.1:1\n"
 
 static char directory[] = "/tmp/henge-test-XXXXXX";
 static char reason[HENGE_REASON_BYTES];
@@ -153,5 +154,44 @@ Test(secrets, a_condition_is_raised_while_a_file_is_exposed) {
     cr_expect(has(cause_of(node), "key_file: \"key\""));
     cr_assert_eq(chmod(".", 0700), 0);
     cr_expect_str_eq(cause_of(node), "");
+    henge_close(node, 0);
+}
+
+static struct henge_node *open_watching(const char *config_file, const char *setting) {
+    struct henge_node *node;
+    cr_assert_eq(henge_open(&config, nullptr, NODES_WAIT_MS, &node, nullptr, 0), HENGE_OK);
+    cr_assert_eq(henge_secret_watch_config(node, config_file), HENGE_OK);
+    cr_assert_eq(henge_secret_watch(node, setting, ""), HENGE_OK);
+    return node;
+}
+
+Test(secrets, every_watched_setting_is_followed_in_the_config_file) {
+    cr_assert(mkdir("etc", 0755) == 0 && chmod("etc", 0755) == 0);
+    struct henge_node *node = open_watching("etc/conf", "password_file");
+    save("etc/next", 0644, "");
+    save("etc/conf", 0644, "Password-File = 'next'\n");
+    cr_expect(has(cause_of(node), "password_file: \"etc/next\""));
+    save("etc/conf", 0644, "other_file = next\ntopology.key_file = etc/next\n");
+    cr_expect_str_eq(cause_of(node), "", "no store would read it");
+    save("etc/conf", 0644, STORE_LINE "topology.key_file = etc/next\n");
+    cr_expect(has(cause_of(node), "topology.key_file: \"etc/next\""));
+    save("etc/conf", 0644, STORE_LINE "topology.password_file = 'etc/next'\n");
+    cr_expect(has(cause_of(node), "topology.password_file: \"etc/next\""));
+    henge_close(node, 0);
+}
+
+Test(secrets, a_certificate_file_is_a_secret_only_if_it_has_a_key) {
+    static const char *const settings[] = {"tls_cert_file", "topology.cert_file",
+                                           "topology.ca_file"};
+    struct henge_node *node = open_watching("conf", settings[0]);
+    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
+        char text[128];
+        snprintf(text, sizeof(text), STORE_LINE "%s = pem\n", settings[i]);
+        save("conf", 0644, text);
+        save("pem", 0644, "-----BEGIN CERTIFICATE-----\n");
+        cr_expect_str_eq(cause_of(node), "");
+        save("pem", 0644, "-----END CERTIFICATE-----\n-----BEGIN EC PRIVATE KEY-----\n");
+        cr_expect(has(cause_of(node), settings[i]));
+    }
     henge_close(node, 0);
 }

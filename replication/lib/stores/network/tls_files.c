@@ -1,5 +1,6 @@
 #include "replication/lib/stores/network/tls_files.h"
 
+#include "base/pem.h"
 #include "replication/lib/stores/network/libcurl.h"
 
 #include <pthread.h>
@@ -188,10 +189,14 @@ bool tls_paths_check(const struct tls_paths *paths, char reason_out[HENGE_REASON
 }
 
 bool tls_key_is_private(const struct tls_paths *paths, char reason_out[HENGE_REASON_BYTES]) {
-    /* Without a key_file, the key is in the cert_file. */
-    const enum tls_file file = paths->of[TLS_KEY][0] != '\0' ? TLS_KEY : TLS_CERT;
-    return paths->of[file][0] == '\0' ||
-           credential_is_private(settings[file], paths->of[file], reason_out);
+    for (enum tls_file file = TLS_CA; file < TLS_FILES; file++) {
+        const char *path = paths->of[file];
+        if (path[0] != '\0' && (file == TLS_KEY || pem_file_has_private_key(path)) &&
+            !credential_is_private(settings[file], path, reason_out)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static uint64_t expiry_of(const char *pem, bool is_bundle) {

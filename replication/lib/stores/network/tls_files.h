@@ -34,7 +34,7 @@ bool tls_files_check(const struct tls_files *files, char reason_out[HENGE_REASON
 /* Reads and checks the files. */
 bool tls_paths_check(const struct tls_paths *paths, char reason_out[HENGE_REASON_BYTES]);
 
-/* Returns false, with a reason, if other users can reach the file that has the private key. */
+/* Returns false, with a reason, if other users can reach a file that has a private key. */
 bool tls_key_is_private(const struct tls_paths *paths, char reason_out[HENGE_REASON_BYTES]);
 
 /* Returns the expiry of a TLS_CA or TLS_CERT file, as henge_store_expiry describes it. */

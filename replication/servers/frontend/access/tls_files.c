@@ -122,7 +122,9 @@ static bool use_file(const struct loader *loader, const char *setting, const cha
                      enum if_exposed if_exposed, bool (*use)(const struct loader *loader, BIO *pem),
                      char *reason) {
     struct secret_file file;
-    if (!secret_file_read(setting, path, if_exposed, FILE_BYTES_MAX, &file, reason)) {
+    const bool is_secret = use == use_key || pem_file_has_private_key(path);
+    if (!secret_file_read(setting, path, is_secret ? if_exposed : ACCEPT_IF_EXPOSED, FILE_BYTES_MAX,
+                          &file, reason)) {
         return false;
     }
     const char *problem = pem_extract(file.bytes, &file.size, file.capacity);
@@ -142,10 +144,9 @@ bool tls_files_use(SSL_CTX *ssl, struct tls_files files, enum if_exposed if_expo
     const struct loader loader = {ssl, validity_out};
     memset(validity_out, 0, TLS_CERTIFICATE_COUNT * sizeof(*validity_out));
     ERR_clear_error();
-    return use_file(&loader, "tls_cert_file", files.cert_file, ACCEPT_IF_EXPOSED, use_chain,
-                    reason) &&
+    return use_file(&loader, "tls_cert_file", files.cert_file, if_exposed, use_chain, reason) &&
            use_file(&loader, "tls_key_file", files.key_file, if_exposed, use_key, reason) &&
            (files.client_ca_file[0] == '\0' ||
-            use_file(&loader, "tls_client_ca_file", files.client_ca_file, ACCEPT_IF_EXPOSED,
+            use_file(&loader, "tls_client_ca_file", files.client_ca_file, if_exposed,
                      use_client_cas, reason));
 }

@@ -164,9 +164,15 @@ static void warn_unless_defined(const char *name, enum henge_status status) {
 
 static enum henge_status watch_secrets(struct henge_node *node,
                                        const struct server_settings *settings) {
-    enum henge_status status = henge_secret_watch(node, "password_file", settings->password_file);
-    if (status == HENGE_OK) {
-        status = henge_secret_watch(node, "tls_key_file", settings->tls_key_file);
+    const struct {
+        const char *setting, *path;
+    } files[] = {{"password_file", settings->password_file},
+                 {"tls_key_file", settings->tls_key_file},
+                 {"tls_cert_file", settings->tls_cert_file},
+                 {"tls_client_ca_file", settings->tls_client_ca_file}};
+    enum henge_status status = HENGE_OK;
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]) && status == HENGE_OK; i++) {
+        status = henge_secret_watch(node, files[i].setting, files[i].path);
     }
     return status == HENGE_OK && settings->config_file != nullptr
                ? henge_secret_watch_config(node, settings->config_file)

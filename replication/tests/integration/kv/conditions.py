@@ -145,13 +145,18 @@ def exposure(program, directory):
         until(problem)
 
     os.chmod(issuer.key, 0o644)
-    for setting, path in ("password_file", passwords), ("tls_key_file", issuer.key):
+    both = Path(cert).read_text() + Path(issuer.key).read_text()
+    replace(cert, both)
+    for setting, path in (("password_file", passwords), ("tls_cert_file", cert),
+                          ("tls_key_file", issuer.key)):
         done = member.run_to_exit()
         assert done.returncode != 0 and re.search(f"{setting}: .*chmod o-rw", done.stderr), done
         os.chmod(path, 0o640)
     member.password, member.tls = "first", ssl.create_default_context(cafile=cert)
     member.tls.check_hostname = False
     with cluster:
+        replace(cert, both)
+        await_cause("tls_cert_file")
         replace(issuer.key, Path(issuer.key).read_text())
         await_cause("tls_key_file")
         replace(passwords, "second\n")
