@@ -100,7 +100,8 @@ struct henge_transfers_options {
      * has the state of the previous run, henge must assume that it holds keys anywhere, and every
      * owner fetches all of its ranges from it once. Set this for a new or in-memory store,
      * especially in a large cluster. If it is not true, the existing keys are neither handed off
-     * nor deleted. */
+     * nor deleted. It counts as the loss of a disk, so do not set it merely because a store that
+     * has been in use has no keys. */
     bool is_empty;
     bool omits_arrived; /* ignored: see maintains_arrived */
     uint8_t padding[6]; /* ignored */

@@ -58,12 +58,14 @@ static void discard(struct henge_transfers *transfers) {
     schedule_scan(&transfers->schedule);
     disk_begin_discarding(&transfers->disk);
     if (transfers->takeover.has_predecessor) {
-        disk_begin_refill(&transfers->disk, takeover_identity(transfers));
+        disk_begin_refill(&transfers->disk,
+                          max_of(takeover_identity(transfers), transfers->disk.id + 1));
     }
 }
 
 static void take_over(struct henge_transfers *transfers, uint64_t identity) {
     disk_take_over(&transfers->disk, identity, transfers->self->generation);
+    takeover_end(transfers);
     witness_resume(transfers);
 }
 

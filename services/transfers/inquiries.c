@@ -53,7 +53,7 @@ static void add_candidate(const struct henge_transfers *transfers, struct inquir
 struct tally {
     struct owner_peers owners; /* in the current ring */
     uint32_t sources, complete, pending;
-    uint32_t copies;                  /* owners that are complete, or claim to be */
+    uint32_t copies;                  /* sources that are complete, or claim to be */
     const struct store_peer *blocker; /* a holder that is down or silent */
     const struct store_peer *former;  /* a former owner that is refilling its disk */
 };
@@ -124,7 +124,7 @@ static void count_candidate(const struct henge_transfers *transfers, struct cand
     }
     tally->sources += is_owner || (candidate->flags & ANSWER_STORED) != 0;
     tally->complete += (candidate->flags & ANSWER_COMPLETE) != 0;
-    tally->copies += is_owner && (candidate->flags & (ANSWER_COMPLETE | ANSWER_CLAIMED)) != 0;
+    tally->copies += (candidate->flags & (ANSWER_COMPLETE | ANSWER_CLAIMED)) != 0;
 }
 
 /* Returns whether a write may have been acknowledged by this disk's predecessor alone. */
@@ -201,7 +201,7 @@ static void evaluate(struct henge_transfers *transfers, struct inquiry *inquiry)
     if (tally.pending > 0) {
         return;
     }
-    inquiry->plan.has_enough_copies = takeover_has_enough(transfers, &tally.owners, tally.copies);
+    inquiry->plan.has_enough_copies = takeover_has_enough(transfers, tally.copies);
     if (replaces_only_copy(transfers, &tally)) {
         tally.blocker = transfers->self;
     } else if (tally.blocker == NULL && !inquiry->plan.has_enough_copies) {

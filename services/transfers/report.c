@@ -279,14 +279,25 @@ static bool is_refilling(const struct henge_transfers *, const struct store_peer
 static void report_disks(struct henge_transfers *transfers) {
     struct henge_condition_state state = {};
     char names[NAMES_BYTES];
-    if (takeover_lacks_disks(transfers) && write_names(transfers, is_refilling, names) > 0) {
+    if (transfers->disk.standing == STANDING_CHECKING &&
+        transfers->admission.ruling == FINDING_RETIRED &&
+        transfers->now_ns - transfers->admission.round_ns >= GRACE_NS) {
+        CONDITION_CAUSE(&state,
+                        "%s runs on a disk that other copies have replaced, but too few of those "
+                        "are up to refill it. Nothing has been deleted",
+                        transfers->self->name);
+        CONDITION_REMEDY(&state, "start the other members, and restart any that has used another "
+                                 "data_dir since on that one, which loses nothing; only if those "
+                                 "copies are gone, start this member once as restored, which can "
+                                 "bring back deleted keys");
+    } else if (takeover_lacks_disks(transfers) && write_names(transfers, is_refilling, names) > 0) {
         CONDITION_CAUSE(&state,
                         "some keys are unavailable, because too few of their disks remain. These "
                         "members run on empty ones: %.130s",
                         names);
         CONDITION_REMEDY(&state, "mount their volumes and restart them, which loses nothing; only "
                                  "if the disks are gone for good, run 'henge give-up' with those "
-                                 "names, which loses the writes that only the disks had");
+                                 "names, which loses the writes that only the missing disks had");
     }
     report_condition(transfers, STORE_DISKS_MISSING, &state, &transfers->reports.disks);
 }
@@ -351,16 +362,15 @@ void report_refusal(const struct henge_transfers *transfers) {
 
 static void report_disk(struct henge_transfers *transfers) {
     const struct own_disk *disk = &transfers->disk;
-    if (is_due(transfers, disk->standing == STANDING_CHECKING && belongs_to_store(transfers),
-               GRACE_NS, &transfers->reports.checking_ns)) {
-        log_write(transfers->env->log, HENGE_LOG_WARN, "%s cannot use its data %s",
-                  transfers->self->name,
-                  transfers->admission.ruling == FINDING_RETIRED
-                      ? "because other copies have replaced it, and keeps it until enough of those "
-                        "are up. Restart their members. If they are lost, start this one once as "
-                        "restored, which can bring back deleted keys"
-                      : "until a majority of the owners has accepted its disk. Restart the members "
-                        "that are down, or repair the network");
+    const bool awaits_majority = disk->standing == STANDING_CHECKING &&
+                                 belongs_to_store(transfers) &&
+                                 transfers->admission.ruling != FINDING_RETIRED;
+    if (is_due(transfers, awaits_majority, GRACE_NS, &transfers->reports.checking_ns)) {
+        log_write(
+            transfers->env->log, HENGE_LOG_WARN,
+            "%s cannot use its data until a majority of the owners has accepted its disk. Restart "
+            "the members that are down, or repair the network",
+            transfers->self->name);
     }
     if (disk_is_refilling(disk) && !transfers->reports.has_refill) {
         log_write(

@@ -31,7 +31,7 @@ struct plan {
     bool is_direct;  /* the first candidate is the only source */
     bool needs_all;  /* no source is complete, so all holders must be read */
     bool has_quorum; /* this disk is covered, and enough current owners are complete */
-    bool has_enough_copies; /* enough current owners are complete, or claim to be */
+    bool has_enough_copies; /* enough sources are complete, or claim to be */
     bool is_degraded;       /* some holders are down, and fewer than two sources are complete */
     uint32_t candidates_count;
     struct candidate candidates[CANDIDATES_MAX];

@@ -61,10 +61,9 @@ static uint32_t overlap_of(const struct henge_transfers *transfers) {
     return (transfers->replicas + 1) / 2;
 }
 
-bool takeover_has_enough(const struct henge_transfers *transfers, const struct owner_peers *owners,
-                         uint32_t copies) {
-    const uint32_t others = owners->count - owners_have(owners, transfers->self);
-    return copies > 0 && copies >= min_of(overlap_of(transfers), others);
+/* A ring that has shrunk does not lower the number, since older writes had more owners. */
+bool takeover_has_enough(const struct henge_transfers *transfers, uint32_t copies) {
+    return copies >= overlap_of(transfers);
 }
 
 /* Only an answer shows that it is up. */
@@ -87,7 +86,7 @@ static bool can_refill(struct henge_transfers *transfers, const void *, struct r
             missing += !is_source(peer);
         }
     }
-    return takeover_has_enough(transfers, &owners, missing == 0 ? sources : copies);
+    return takeover_has_enough(transfers, missing == 0 ? sources : copies);
 }
 
 bool takeover_may_delete(struct henge_transfers *transfers) {
@@ -110,8 +109,8 @@ static bool keeps_disks(struct henge_transfers *transfers, const void *, struct 
 bool takeover_lacks_disks(struct henge_transfers *transfers) {
     const struct store_peer *blocker =
         peer_table_find(&transfers->peers, transfers->inquiries.blocker);
-    if (disk_is_refilling(&transfers->disk) && blocker != nullptr && peer_is_refilling(blocker) &&
-        transfers->holdings.stalled.count > 0) {
+    if (disk_is_refilling(&transfers->disk) && blocker != nullptr && blocker->is_up &&
+        blocker->marker.is_newcomer && transfers->holdings.stalled.count > 0) {
         return true;
     }
     bool has_any = false;
@@ -125,6 +124,10 @@ bool takeover_lacks_disks(struct henge_transfers *transfers) {
 
 void takeover_note_fill(struct henge_transfers *transfers, const struct plan *plan) {
     transfers->takeover.is_unproven |= !plan->has_enough_copies && !MUTANT(ANY_REFILL_RETIRES);
+}
+
+void takeover_end(struct henge_transfers *transfers) {
+    transfers->takeover.has_predecessor = transfers->takeover.is_unproven = false;
 }
 
 void takeover_start_over(struct henge_transfers *transfers) {

@@ -218,14 +218,15 @@ void takeover_take_record(struct henge_transfers *transfers, struct disk_record 
 uint64_t takeover_identity(const struct henge_transfers *transfers);
 /* Returns what becomes of a newcomer, once a majority has answered its check. */
 enum reception takeover_reception(const struct henge_transfers *transfers);
-/* Returns whether the copies of so many of the other owners have every acknowledged write. */
-bool takeover_has_enough(const struct henge_transfers *transfers, const struct owner_peers *owners,
-                         uint32_t copies);
+/* Returns whether so many copies of a range together have every acknowledged write. */
+bool takeover_has_enough(const struct henge_transfers *transfers, uint32_t copies);
 /* Returns whether everything that this disk stores can be refilled from members that are up. */
 bool takeover_may_delete(struct henge_transfers *transfers);
 /* Returns whether one of this member's ranges cannot be refilled until lost disks return. */
 bool takeover_lacks_disks(struct henge_transfers *transfers);
 void takeover_note_fill(struct henge_transfers *transfers, const struct plan *plan);
+/* This disk has taken over. */
+void takeover_end(struct henge_transfers *transfers);
 /* The fills so far no longer count. */
 void takeover_start_over(struct henge_transfers *transfers);
 /* Returns whether this disk has refilled its ranges, and has yet to take over. */

@@ -135,7 +135,9 @@ void witness_marker(struct henge_transfers *transfers, struct store_peer *peer,
                     bool is_new_record) {
     const struct marker *marker = &peer->marker;
     struct peer_disk *disk = &peer->disk;
-    if (transfers->disk.id == 0 || marker->instance == 0 || peer->is_foreign) {
+    /* Outside a store, it cannot tell whether the marker is left over from another one. */
+    if (transfers->disk.id == 0 || marker->instance == 0 || peer->is_foreign ||
+        !belongs_to_store(transfers)) {
         return;
     }
     /* A disk that has not been accepted does not replace the one that the cluster has used. */

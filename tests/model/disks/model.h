@@ -14,6 +14,8 @@
  *   returning disk needs a majority's answers rather than a co-owner that agrees.
  * - Identities are ordered, and a new one exceeds those that the witnesses report.
  * - A successor that restarts is always emptied.
+ * - Once an operator has given up or evicted one disk, a successor that was waiting for it takes
+ *   over too, and its predecessor is refused.
  * - Two stores that both run are still merged, as in the variant STORES_MERGE.
  *
  * The ring is fixed, and has up to five members, two or three replicas, and three ranges. One key

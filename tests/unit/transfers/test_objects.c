@@ -57,6 +57,8 @@ Test(objects, only_the_surplus_is_deleted) {
 Test(objects, an_absence_turns_the_complete_ranges_into_a_saved_claim) {
     struct own_disk disk = disk_of(&memory, &schedule);
     cr_expect_not(disk_resume(&disk, &(struct disk_start){.generation = 7, .is_empty = true}));
+    disk_take_over(&disk, 0, 7);
+    schedule.save_ns = UINT64_MAX;
     cr_assert(disk_doubt(&disk, SET(0, 99), SET(50, 199)));
     cr_expect(disk_is_in_doubt(&disk));
     cr_expect(ranges_include(&disk.claim, SET(50, 99)) && ranges_include(SET(50, 99), &disk.claim));

@@ -165,7 +165,45 @@ Test(takeover, but_only_while_enough_copies_are_up) {
     cr_expect_eq(stores[2][0].discards, 1);
 }
 
+Test(takeover, two_retired_disks_that_wait_for_each_other_say_so) {
+    form(3);
+    replace_for_a_while(1);
+    replace_for_a_while(2);
+    mount_and_restart(1, 0);
+    mount_and_restart(2, 0);
+    run(60 * SECOND);
+    for (int i = 1; i < 3; i++) {
+        cr_expect(has_cause(i, "disks_missing", "other copies have replaced"));
+        cr_expect_eq(stores[i][0].discards, 0);
+    }
+}
+
+Test(takeover, a_replacement_can_itself_be_retired_without_a_restart) {
+    set_removal_delay(10 * SECOND);
+    form(MEMBERS);
+    replace_for_a_while(LAST);
+    hosts[LAST].is_cut_off = true;
+    run(REMOVAL);
+    hosts[LAST].is_cut_off = false;
+    run(60 * SECOND);
+    expect_all_complete(MEMBERS);
+    cr_expect_eq(stores[LAST][0].discards, 1);
+}
+
 /* --- Several disks --- */
+
+Test(takeover, an_eviction_does_not_get_another_members_disk_emptied) {
+    form(3);
+    stores_stop(1);
+    stores_stop(2);
+    start_unmounted(1, 0);
+    run(40 * SECOND);
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h2"), HENGE_OK);
+    run(60 * SECOND);
+    mount_and_restart(1, 0);
+    run(30 * SECOND);
+    cr_expect_eq(stores[1][0].discards, 0);
+}
 
 /* h2 keeps its disk. */
 static void lose_two_of_three() {

@@ -33,10 +33,11 @@ static error_t give_up_parse(int key, char *argument, // NOLINT(readability-non-
 /* There is no prompt, because a script that has a terminal would wait for the answer forever. */
 static int give_up(const struct disks *disks) {
     if (!disks->is_confirmed) {
-        return command_fail("nothing was given up. The writes that only those disks have would be "
-                            "lost: reads may then return older values, and deleted keys may come "
-                            "back. If a volume is merely not mounted, mount it and restart its "
-                            "member instead. If the disks are gone for good, add --yes");
+        return command_fail(
+            "nothing was given up. The writes that only missing disks have would be "
+            "lost: reads may then return older values, and deleted keys may come "
+            "back. If a volume is merely not mounted, mount it and restart its "
+            "member instead. If the disks are gone for good, add --yes");
     }
     json_t *request = command_request("give-up");
     json_put(request, "members", json_incref(disks->names));
