@@ -274,7 +274,7 @@ static bool open_transfers(struct cluster *cluster, const char *directory, char 
                                                     .replicas = (uint32_t)cluster->copies,
                                                     .fetches_max = TRANSFERS_MAX,
                                                     .settle_ms = SETTLE_MS,
-                                                    .is_empty = cluster->store.state.bytes == 0,
+                                                    .is_empty = store_is_new(&cluster->store),
                                                     .has_quorum_writes = true,
                                                     .is_restored = unlink(restored) == 0,
                                                     .data_version =

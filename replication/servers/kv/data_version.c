@@ -18,6 +18,14 @@ uint64_t data_version_of(const struct store *store) {
     return max_of(le64toh(bytes), UINT64_C(1));
 }
 
+static bool has_version(const struct store *store) {
+    return data_version_of(store) > 1;
+}
+
+bool store_is_new(const struct store *store) {
+    return store->state.bytes == 0 && !has_version(store);
+}
+
 /* The version grows whatever the clock says. Following the clock, in milliseconds, also puts new or
  * restored files ahead of the backups of their predecessors. */
 static bool raise_version(struct store *store) {
@@ -37,7 +45,9 @@ void data_version_turn(struct data_version *version, struct store *store,
     if (store->durable_batch >= version->batch) {
         henge_transfers_committed(transfers, data_version_of(store));
     }
-    if (store_last_batch(store) > version->batch && now >= version->due_ns &&
+    const bool is_first =
+        !has_version(store) && henge_transfers_get_state(transfers) == HENGE_TRANSFERS_COMPLETE;
+    if ((is_first || store_last_batch(store) > version->batch) && now >= version->due_ns &&
         !store_must_wait(store, sizeof(struct record) + sizeof(struct store_identity))) {
         version->due_ns = now + INTERVAL_NS;
         version->batch = raise_version(store) ? store_last_batch(store) : version->batch;

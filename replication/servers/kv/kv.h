@@ -330,6 +330,8 @@ struct data_version {
 };
 
 uint64_t data_version_of(const struct store *store);
+/* A version distinguishes a member that happens to have no keys from one that has lost them. */
+bool store_is_new(const struct store *store);
 /* Raises the version if the store has changed, and reports it once it is durable. */
 void data_version_turn(struct data_version *version, struct store *store,
                        struct henge_transfers *transfers, uint64_t now);

@@ -16,6 +16,10 @@ from tests.harness.waiting import until  # noqa: E402
 GOSSIP = {"TOPOLOGY_STORE": None, "TOPOLOGY_INIT_MEMBERS": 0, "SUSPICION_TOLERANCE_MS": 2000}
 
 
+def await_condition(member, name):
+    until(lambda: name not in member.henge("status", "--json").stdout and f"no {name}")
+
+
 def old_disks(program, directory):
     with KvCluster(program, directory, controlled=True, **GOSSIP) as cluster:
         survivor, restarted, down = cluster.members
@@ -47,16 +51,51 @@ def old_disks(program, directory):
 
 
 def empty_disk(program, directory):
-    """It stores a write, but cannot make up a quorum with the only complete copy."""
-    with KvCluster(program, directory, variables={"KV_TIMEOUT_MS": "2000"}, **GOSSIP) as cluster:
+    """It cannot make up a quorum with the only complete copy."""
+    with KvCluster(program, directory, controlled=True, variables={"KV_TIMEOUT_MS": "2000"},
+                   **GOSSIP) as cluster:
         complete, empty, down = cluster.members
         down.kill()
         empty.wipe()
         empty.start()
-        until(lambda: (reply := complete.ask("set", "key", 1)).startswith("-NOREPLICAS") and reply)
-        assert complete.ask("set", "key", 2).startswith("-INDOUBT")
+        await_condition(complete, "data_incomplete")
+        assert complete.ask("set", "key", 1).startswith(("-NOREPLICAS", "-INDOUBT"))
         down.start()
-        until(lambda: complete.ask("set", "key", 3) != "OK" and "the write fails")
+        until(lambda: complete.ask("set", "key", 2) != "OK" and "the write fails")
+
+
+def no_keys(program, directory):
+    """Members without keys have not lost their disks, so their restart needs no operator."""
+    with KvCluster(program, directory, **GOSSIP) as cluster:
+        for member in cluster.members:
+            member.stop(signal.SIGINT)
+        cluster.restart(cluster.members)
+        until(lambda: cluster.members[0].ask("set", "key", 1) != "OK" and "the write fails")
+
+
+def two_lost_disks(program, directory):
+    """The members wait for the real disks until the operator gives those up."""
+    with KvCluster(program, directory, controlled=True, **GOSSIP) as cluster:
+        survivor, *emptied = cluster.members
+        values = {f"key{number}": str(number) for number in range(100)}
+        survivor.ask.write(values)
+        for member in emptied:
+            member.wipe()
+        for member in emptied:
+            member.spawn()
+            member.read_address()
+        await_condition(survivor, "disks_missing")
+        assert survivor.ask("get", "key0").startswith("-")
+
+        names = [member.name for member in emptied]
+        unconfirmed = survivor.henge("give-up", *names)
+        assert unconfirmed.returncode == 1 and "--yes" in unconfirmed.stderr, unconfirmed
+        confirmed = survivor.henge("give-up", *names, "--yes")
+        assert confirmed.returncode == 0, confirmed
+        for member in emptied:
+            member.connect()
+        cluster.settle()
+        emptied[0].ask.check(values)
 
 
 def old_data_files(program, directory):
@@ -80,6 +119,6 @@ def old_data_files(program, directory):
         until(lambda: (reply := first.ask("get", "key")) != "new" and f"the key is {reply}")
 
 
-for scenario in (old_disks, empty_disk, old_data_files):
+for scenario in (old_disks, empty_disk, no_keys, two_lost_disks, old_data_files):
     with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
         scenario(os.path.abspath(sys.argv[1]), scratch)
