@@ -18,6 +18,7 @@
 #include "core/api/node_join.h"
 #include "core/runtime/node_random.h"
 #include "core/runtime/registry.h"
+#include "core/background/secret_watch.h"
 #include "core/background/seed_names.h"
 #include "core/background/view_publisher.h"
 #include "core/events/subscriptions.h"

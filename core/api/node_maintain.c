@@ -5,6 +5,7 @@
 #include "core/api/node_join.h"
 #include "core/background/maintenance.h"
 #include "core/background/offload.h"
+#include "core/background/secret_watch.h"
 #include "core/runtime/registry.h"
 #include <signal.h>
 

@@ -4,7 +4,7 @@
 #include "core/config/config.h"
 #include "core/config/secret_file.h"
 #include "core/diagnostics/condition_text.h"
-#include "core/health/conditions.h"
+#include "core/diagnostics/conditions_call.h"
 #include "core/runtime/registry.h"
 #include <fcntl.h>
 #include <fnmatch.h>

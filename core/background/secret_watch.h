@@ -8,12 +8,6 @@
 
 #include "henge/secrets.h"
 
-/* A zeroed struct watches only the files in the node's config. */
-struct secret_watch {
-    _Atomic(struct watched_file *) files[HENGE_WATCHED_SECRETS_MAX]; /* each is set only once */
-    bool has_reported; /* an exposed file; under the node's maintenance_lock */
-};
-
 /* Checks all files. It may block, and the caller holds the node's maintenance_lock. */
 void secret_watch_run(struct henge_node *node);
 /* When no other thread uses the node. */

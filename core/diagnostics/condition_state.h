@@ -7,6 +7,7 @@
 #include "base/map.h"
 #include "core/node/counters.h"
 #include "henge/conditions.h"
+#include "henge/secrets.h"
 #include "core/diagnostics/condition_list.h"
 #include "membership/membership.h"
 
@@ -110,7 +111,13 @@ struct application_conditions {
     bool has_changed; /* one was raised or cleared, and the event is yet to be emitted */
 };
 
-/* The last report of core/background/secret_watch.h. */
+/* core/background/secret_watch.h. A zeroed struct watches only the files in the node's config. */
+struct secret_watch {
+    _Atomic(struct watched_file *) files[HENGE_WATCHED_SECRETS_MAX]; /* each is set only once */
+    bool has_reported; /* an exposed file; under the node's maintenance_lock */
+};
+
+/* Its last report. */
 struct exposed_secret {
     const char *remedy; /* static; nullptr if no file is exposed */
     char cause[HENGE_CONDITION_TEXT_BYTES];

@@ -8,6 +8,7 @@
 #ifndef CORE_HEALTH_CONDITIONS_H
 #define CORE_HEALTH_CONDITIONS_H
 
+#include "core/diagnostics/conditions_call.h"
 #include "core/health/condition_rules.h"
 #include "membership/wire/outbox.h"
 
@@ -19,23 +20,6 @@ uint64_t conditions_deadline(const struct henge_node *node);
 
 /* Returns the static name of the first condition that affects routes, or NULL. */
 const char *conditions_routing_fault(const struct henge_node *node);
-
-/* Changes a condition of the application, reports on the files with secrets, or gathers the facts
- * for a stop check. Without any of those, restores `count` down members, and starts the health
- * report. */
-struct conditions_call {
-    struct stop_facts_call *stop_facts;
-    const struct application_call *application;
-    const struct exposed_secret *exposed_secret;
-    const struct henge_down_member *saved;
-    size_t count;
-};
-
-/* The caller's element may end after `cause`, the last field of the first release. */
-static inline const struct henge_down_member *conditions_call_at(const struct conditions_call *call,
-                                                                 size_t index) {
-    return (const void *)((const char *)call->saved + index * call->saved->size_bytes);
-}
 
 /* Serves CONTROL_CONDITIONS on the gossip thread. */
 enum henge_status conditions_serve(struct henge_node *node, const struct conditions_call *call,

@@ -12,7 +12,6 @@
 #include "base/clock.h"
 #include "base/epoch.h"
 #include "base/networks.h"
-#include "core/background/secret_watch.h"
 #include "core/node/detector_node.h"
 #include "core/node/gossip_node.h"
 #include "core/diagnostics/address_watch.h"

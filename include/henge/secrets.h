@@ -35,6 +35,7 @@ HENGE_PUBLIC HENGE_MUST_CHECK int henge_secret_open(const char *setting, const c
 /* Raises the condition secret_exposed while the file at `path` is exposed, so that an operator
  * learns of it before a restart fails. The check is part of henge_node_maintain, which runs every
  * few seconds. A node always watches its key_file and the topology store's files in its config.
+ * If `setting` ends in cert_file or _ca_file, the file counts only while it has a private key.
  * The texts are copied.
  *
  *   HENGE_INVALID  A text is NULL or too long.
@@ -45,7 +46,8 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_secret_watch(struct henge_node *node, const char *setting, const char *path);
 
 /* The same for a file of henge_config_load, which is a secret only while it sets key or
- * ring_salt. The key_file that it names at the time is checked too. [may block, briefly] */
+ * ring_salt. The files that it names at the time for any watched setting are checked too.
+ * [may block, briefly] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_secret_watch_config(struct henge_node *node,
                                                                           const char *path);
 
