@@ -76,16 +76,17 @@ def add_a_member_that_chooses(cluster):
     cluster.activate(router)
     cluster.ring(MEMBERS)
     added = [{"name": f"n{joiner}", "zone": f"z{joiner % 2}"}]
-    unchosen = cluster.ask(router, "plan", add=added)["after"]["ring_fingerprint"]
-    before = cluster.ask(router, "ring")["next_fingerprint"]
+    plan = cluster.ask(router, "plan", add=added)
+    assert "choose their new tokens" in json.dumps(plan), plan
+    chosen = plan["after"]["ring_fingerprint"]
     cluster.start(joiner, NEW, "--ring-token-choices=16")
-    until(lambda: cluster.ask(router, "ring")["next_fingerprint"] in (before, unchosen)
-          and "it has not chosen its tokens")
+    until(lambda: cluster.ask(router, "ring")["next_fingerprint"] != chosen
+          and "it has not chosen the tokens that the old release would")
     cluster.activate(joiner)
     cluster.ring(MEMBERS + 1)
     for key in map(str, range(200)):
         old, new = (cluster.ask(number, "lookup", key=key, count=3) for number in (router, joiner))
-        assert old["ring_fingerprint"] == new["ring_fingerprint"] != unchosen
+        assert old["ring_fingerprint"] == new["ring_fingerprint"] == chosen
         assert [owner["name"] for owner in old["owners"]] == [
             owner["name"] for owner in new["owners"]], json.dumps([old, new])
 

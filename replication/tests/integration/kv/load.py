@@ -15,8 +15,8 @@ from tests.harness.waiting import until, wait_for  # noqa: E402
 from tests.harness.web import fetch  # noqa: E402
 
 KEYS = 500
-HOT = b'secret\x00\xff\x1b"\\' + b"x" * 200
-SHOWN = r"secret\x00\xff\x1b\x22\x5c" + "x" * 85 + r"\..."
+HOT = b'hushed\x00\xff\x1b"\\' + b"x" * 200
+SHOWN = r"hushed\x00\xff\x1b\x22\x5c" + "x" * 85 + r"\..."
 
 
 def load_of(member):
@@ -35,7 +35,7 @@ def check_privacy(port):
     routes = re.findall(r'\{"(/[\w/-]+)", \w+_answer\}', (ROOT / "tools/http/routes.c").read_text())
     assert {"/metrics", "/api/load", "/api/events"} <= set(routes), routes
     for route in routes:
-        assert "secret" not in fetch("127.0.0.1", port, route + "?with_keys=true")[1], route
+        assert "hushed" not in fetch("127.0.0.1", port, route + "?with_keys=true")[1], route
 
 
 def check_metrics(port):
