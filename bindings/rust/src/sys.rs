@@ -35,6 +35,8 @@ pub struct sockaddr {
 pub struct sockaddr_storage {
     _unused: [u8; 0],
 }
+pub const HENGE_ADDRESS_TEXT_BYTES: _bindgen_ty_1 = 56;
+pub type _bindgen_ty_1 = raw::c_uint;
 #[repr(C)]
 #[derive(Debug, Default, Copy, Clone)]
 pub struct henge_address {
@@ -57,6 +59,21 @@ extern "C" {
         sockaddr: *const sockaddr, address_out: *mut henge_address,
     ) -> henge_status;
 }
+pub const HENGE_NAME_BYTES: _bindgen_ty_2 = 64;
+pub const HENGE_LABEL_BYTES: _bindgen_ty_2 = 64;
+pub const HENGE_RING_ROLES_MAX: _bindgen_ty_2 = 4;
+pub const HENGE_RING_ROLES_BYTES: _bindgen_ty_2 = 256;
+pub const HENGE_PATH_BYTES: _bindgen_ty_2 = 256;
+pub const HENGE_ENDPOINT_BYTES: _bindgen_ty_2 = 280;
+pub const HENGE_DEFAULT_PORT: _bindgen_ty_2 = 7946;
+pub const HENGE_SEEDS_MAX: _bindgen_ty_2 = 16;
+pub const HENGE_METADATA_BYTES: _bindgen_ty_2 = 1024;
+pub const HENGE_METADATA_PAIRS_MAX: _bindgen_ty_2 = 64;
+pub const HENGE_NETWORKS_BYTES: _bindgen_ty_2 = 256;
+pub const HENGE_REASON_BYTES: _bindgen_ty_2 = 1024;
+pub const HENGE_AFFINITY_BYTES: _bindgen_ty_2 = 64;
+pub const HENGE_URL_BYTES: _bindgen_ty_2 = 512;
+pub type _bindgen_ty_2 = raw::c_uint;
 pub const HENGE_PRESET_LAN: henge_preset = 0;
 pub const HENGE_PRESET_WAN: henge_preset = 1;
 pub const HENGE_PRESET_LOCAL: henge_preset = 2;
@@ -322,6 +339,9 @@ extern "C" {
         member: *const henge_member, key: *const raw::c_char,
     ) -> *const raw::c_char;
 }
+pub const HENGE_SELECTION_BYTES: _bindgen_ty_3 = 512;
+pub const HENGE_SELECTION_CONDITIONS_MAX: _bindgen_ty_3 = 16;
+pub type _bindgen_ty_3 = raw::c_uint;
 #[repr(C)]
 #[derive(Debug, Copy, Clone)]
 pub struct henge_selection {
@@ -358,6 +378,8 @@ extern "C" {
         member_out: *mut henge_member,
     ) -> henge_status;
 }
+pub const HENGE_DATAGRAM_BYTES: _bindgen_ty_4 = 1500;
+pub type _bindgen_ty_4 = raw::c_uint;
 #[repr(C)]
 #[derive(Debug, Copy, Clone)]
 pub struct henge_transport_adapter {
@@ -662,9 +684,19 @@ extern "C" {
 pub struct henge_ring {
     _unused: [u8; 0],
 }
+pub const HENGE_ROUTE_OWNERS_MAX: _bindgen_ty_5 = 8;
+pub const HENGE_NO_SLOT: _bindgen_ty_5 = 65535;
+pub const HENGE_RING_CHOICES_BYTES: _bindgen_ty_5 = 128;
+pub type _bindgen_ty_5 = raw::c_uint;
 pub const HENGE_RING_CURRENT: henge_ring_which = 0;
 pub const HENGE_RING_NEXT: henge_ring_which = 1;
 pub type henge_ring_which = raw::c_uint;
+pub const HENGE_OWNER_UP: _bindgen_ty_6 = 1;
+pub const HENGE_OWNER_ZONE_REPEAT: _bindgen_ty_6 = 2;
+pub const HENGE_OWNER_LEAVING: _bindgen_ty_6 = 4;
+pub const HENGE_OWNER_NOT_SERVING: _bindgen_ty_6 = 16;
+pub const HENGE_OWNER_UNREACHABLE: _bindgen_ty_6 = 64;
+pub type _bindgen_ty_6 = raw::c_uint;
 #[repr(C)]
 #[derive(Debug, Default, Copy, Clone)]
 pub struct henge_route_owner {
@@ -926,6 +958,8 @@ extern "C" {
         view: *const henge_view, after: u64, until: u64, epoch: u64,
     ) -> henge_status;
 }
+pub const HENGE_QUORUM_SLOTS_MAX: _bindgen_ty_7 = 16;
+pub type _bindgen_ty_7 = raw::c_uint;
 #[repr(C)]
 #[derive(Debug, Default, Copy, Clone)]
 pub struct henge_quorum {
@@ -947,6 +981,9 @@ extern "C" {
     pub fn henge_quorum_add(quorum: *mut henge_quorum, slot: u32) -> bool;
     pub fn henge_quorum_fail(quorum: *mut henge_quorum, slot: u32) -> bool;
 }
+pub const HENGE_TOPOLOGY_RECORD_BYTES_MAX: _bindgen_ty_8 = 1000000;
+pub const HENGE_REVISION_BYTES: _bindgen_ty_8 = 64;
+pub type _bindgen_ty_8 = raw::c_uint;
 #[repr(C)]
 #[derive(Debug, Copy, Clone)]
 pub struct henge_store_request {
@@ -1056,9 +1093,33 @@ pub struct henge_topology {
     _unused: [u8; 0],
 }
 #[repr(C)]
-#[derive(Debug, Default, Copy, Clone)]
+#[derive(Debug, Copy, Clone)]
 pub struct henge_topology_options {
-    pub _address: u8,
+    pub size_bytes: usize,
+    pub store: *const henge_topology_store,
+    pub init_members: u32,
+    pub replicas: u32,
+    pub out_after_ms: u32,
+    pub fetches_max: u32,
+    pub keep_ms: u32,
+    pub is_empty: bool,
+    pub has_no_data: bool,
+    pub wants_primaries: bool,
+    pub is_observer: bool,
+    pub disk_id: u64,
+    pub confirms_refill: bool,
+    pub unused: [u8; 7usize],
+    pub placement: henge_placement,
+    pub partitions_max: u32,
+}
+impl Default for henge_topology_options {
+    fn default() -> Self {
+        let mut s = ::std::mem::MaybeUninit::<Self>::uninit();
+        unsafe {
+            ::std::ptr::write_bytes(s.as_mut_ptr(), 0, 1);
+            s.assume_init()
+        }
+    }
 }
 extern "C" {
     pub fn henge_topology_create(
@@ -1459,6 +1520,8 @@ pub const HENGE_CAUSE_NOT_SERVING: henge_event_cause = 16;
 pub const HENGE_CAUSE_SERVING: henge_event_cause = 17;
 pub const HENGE_CAUSE_SAME_OWNERS: henge_event_cause = 18;
 pub type henge_event_cause = raw::c_uint;
+pub const HENGE_EVENTS_ALL: _bindgen_ty_9 = 131071;
+pub type _bindgen_ty_9 = raw::c_uint;
 #[repr(C)]
 #[derive(Debug, Copy, Clone)]
 pub struct henge_event {
@@ -1511,6 +1574,12 @@ extern "C" {
     ) -> henge_status;
     pub fn henge_events_unsubscribe(events: *mut henge_events);
 }
+pub const HENGE_MISSING_GRACE_MS: _bindgen_ty_10 = 10000;
+pub const HENGE_CONDITIONS_MAX: _bindgen_ty_10 = 32;
+pub const HENGE_CONDITION_TEXT_BYTES: _bindgen_ty_10 = 384;
+pub const HENGE_CONDITION_NAME_BYTES: _bindgen_ty_10 = 48;
+pub const HENGE_APPLICATION_CONDITIONS_MAX: _bindgen_ty_10 = 16;
+pub type _bindgen_ty_10 = raw::c_uint;
 pub const HENGE_SEVERITY_WARNING: henge_severity = 1;
 pub const HENGE_SEVERITY_CRITICAL: henge_severity = 2;
 pub type henge_severity = raw::c_uint;
@@ -1590,6 +1659,8 @@ extern "C" {
         node: *mut henge_node, members: *const henge_down_member, count: usize,
     ) -> henge_status;
 }
+pub const HENGE_CONNECTIONS_MAX: _bindgen_ty_11 = 1048576;
+pub type _bindgen_ty_11 = raw::c_uint;
 #[repr(C)]
 #[derive(Debug, Copy, Clone)]
 pub struct henge_connections {
@@ -1778,6 +1849,9 @@ extern "C" {
 pub struct henge_follower {
     _unused: [u8; 0],
 }
+pub const HENGE_VIEW_FILE_BYTES_MAX: _bindgen_ty_12 = 268435456;
+pub const HENGE_VIEW_FILE_STALE_MS: _bindgen_ty_12 = 3000;
+pub type _bindgen_ty_12 = raw::c_uint;
 extern "C" {
     pub fn henge_follower_create(
         path: *const raw::c_char, allocator: *const henge_allocator,
@@ -1807,6 +1881,11 @@ extern "C" {
     pub fn henge_follower_locate_hash(
         follower: *const henge_follower, hash: u64, replicas: raw::c_uint,
     ) -> u64;
+}
+pub const HENGE_ID_UP: _bindgen_ty_13 = 1;
+pub const HENGE_ID_PENDING: _bindgen_ty_13 = 2;
+pub type _bindgen_ty_13 = raw::c_uint;
+extern "C" {
     pub fn henge_reader_locate_keys(
         reader: *mut henge_reader, keys: *const raw::c_void, keys_bytes: raw::c_uint,
         sizes: *const raw::c_uint, count: raw::c_uint, replicas: raw::c_uint, ids_out: *mut u64,
@@ -1843,6 +1922,8 @@ extern "C" {
     ) -> henge_status;
     pub fn henge_view_installed_version(view: *const henge_view) -> u64;
 }
+pub const HENGE_KEYS_MAX: _bindgen_ty_14 = 4;
+pub type _bindgen_ty_14 = raw::c_uint;
 #[repr(C)]
 #[derive(Debug, Default, Copy, Clone)]
 pub struct henge_keys {
@@ -1872,6 +1953,10 @@ extern "C" {
 pub struct henge_messenger {
     _unused: [u8; 0],
 }
+pub const HENGE_MESSENGERS_MAX: _bindgen_ty_15 = 64;
+pub type _bindgen_ty_15 = raw::c_uint;
+pub const HENGE_SERVICE_DAEMON: _bindgen_ty_16 = 65535;
+pub type _bindgen_ty_16 = raw::c_uint;
 #[repr(C)]
 #[derive(Debug, Copy, Clone)]
 pub struct henge_messenger_options {
@@ -1968,6 +2053,10 @@ extern "C" {
         messenger: *mut henge_messenger, id: u64, header: *const raw::c_void, header_bytes: usize,
         payload: *const raw::c_void, payload_bytes: usize,
     ) -> henge_status;
+}
+pub const HENGE_BROADCAST_BYTES_MAX: _bindgen_ty_17 = 512;
+pub type _bindgen_ty_17 = raw::c_uint;
+extern "C" {
     pub fn henge_broadcast(
         messenger: *mut henge_messenger, payload: *const raw::c_void, payload_bytes: usize,
     ) -> henge_status;
@@ -2022,6 +2111,10 @@ extern "C" {
         view: *const henge_view, slot: u32, endpoint_out: *mut henge_endpoint,
     ) -> henge_status;
     pub fn henge_view_is_unreachable(view: *const henge_view, slot: u32) -> bool;
+}
+pub const HENGE_LOCATE_NEARBY: _bindgen_ty_18 = 1073741824;
+pub type _bindgen_ty_18 = raw::c_uint;
+extern "C" {
     pub fn henge_view_locate(
         view: *const henge_view, hash: u64, replicas: usize, endpoint_out: *mut henge_endpoint,
     ) -> henge_status;
@@ -2152,6 +2245,8 @@ extern "C" {
         sessions: *mut henge_sessions, event_out: *mut henge_session_event,
     ) -> henge_status;
 }
+pub const HENGE_DURATION_BUCKETS: _bindgen_ty_19 = 17;
+pub type _bindgen_ty_19 = raw::c_uint;
 #[repr(C)]
 #[derive(Debug, Default, Copy, Clone)]
 pub struct henge_durations {
@@ -2402,6 +2497,8 @@ extern "C" {
     pub fn henge_watchdog_sync_end(watchdog: *mut henge_watchdog);
     pub fn henge_watchdog_request(watchdog: *mut henge_watchdog, slot: u32, is_answered: bool);
 }
+pub const HENGE_INLINE_LAYOUT: _bindgen_ty_20 = 1;
+pub type _bindgen_ty_20 = raw::c_uint;
 #[repr(C)]
 #[derive(Debug, Default, Copy, Clone)]
 pub struct henge_inline_part {
@@ -2491,6 +2588,10 @@ pub const HENGE_LOAD_DELETE: henge_load_kind = 3;
 pub const HENGE_LOAD_UPDATE: henge_load_kind = 4;
 pub const HENGE_LOAD_SCAN: henge_load_kind = 5;
 pub type henge_load_kind = raw::c_uint;
+pub const HENGE_LOAD_KINDS_MAX: _bindgen_ty_21 = 8;
+pub const HENGE_HOT_KEYS_MAX: _bindgen_ty_21 = 8;
+pub const HENGE_HOT_KEY_BYTES: _bindgen_ty_21 = 96;
+pub type _bindgen_ty_21 = raw::c_uint;
 #[repr(C)]
 #[derive(Debug, Copy, Clone)]
 pub struct henge_hot_key {
@@ -2818,6 +2919,9 @@ pub struct henge_shard {
 pub struct henge_ticket {
     _unused: [u8; 0],
 }
+pub const HENGE_SHARDS_MAX: _bindgen_ty_22 = 128;
+pub const HENGE_SERVICE_SHARDS: _bindgen_ty_22 = 65280;
+pub type _bindgen_ty_22 = raw::c_uint;
 #[repr(C)]
 #[derive(Debug, Default, Copy, Clone)]
 pub struct henge_key_info {
@@ -3087,6 +3191,8 @@ extern "C" {
 pub const HENGE_SCAN_ALL: henge_scan_kind = 0;
 pub const HENGE_SCAN_GROUP: henge_scan_kind = 1;
 pub type henge_scan_kind = raw::c_uint;
+pub const HENGE_PAGE_KEYS_MAX: _bindgen_ty_23 = 4096;
+pub type _bindgen_ty_23 = raw::c_uint;
 #[repr(C)]
 #[derive(Debug, Copy, Clone)]
 pub struct henge_entry {
@@ -3125,14 +3231,44 @@ impl Default for henge_page {
     }
 }
 #[repr(C)]
-#[derive(Debug, Default, Copy, Clone)]
+#[derive(Debug, Copy, Clone)]
 pub struct henge_scan {
-    pub _address: u8,
+    pub size_bytes: usize,
+    pub kind: henge_scan_kind,
+    pub hash: u64,
+    pub until_hash: u64,
+    pub from: *const raw::c_void,
+    pub from_bytes: usize,
+    pub until: *const raw::c_void,
+    pub until_bytes: usize,
+    pub is_reverse: bool,
+    pub wants_values: bool,
+    pub keeps_groups_whole: bool,
+    pub is_local: bool,
+    pub keys_max: u32,
+    pub timeout_ms: u32,
+    pub done: ::std::option::Option<
+        unsafe extern "C" fn(context: *mut raw::c_void, page: *const henge_page),
+    >,
+    pub context: *mut raw::c_void,
+}
+impl Default for henge_scan {
+    fn default() -> Self {
+        let mut s = ::std::mem::MaybeUninit::<Self>::uninit();
+        unsafe {
+            ::std::ptr::write_bytes(s.as_mut_ptr(), 0, 1);
+            s.assume_init()
+        }
+    }
 }
 extern "C" {
     pub fn henge_shard_scan(shard: *mut henge_shard, scan: *const henge_scan) -> henge_status;
     pub fn henge_replica_scan(replica: *mut henge_replica, scan: *const henge_scan)
         -> henge_status;
+}
+pub const HENGE_WATCHED_SECRETS_MAX: _bindgen_ty_24 = 8;
+pub type _bindgen_ty_24 = raw::c_uint;
+extern "C" {
     pub fn henge_secret_open(
         setting: *const raw::c_char, path: *const raw::c_char, flags: raw::c_int,
         refusal_out: *mut raw::c_char, refusal_bytes: usize,
