@@ -65,6 +65,7 @@ struct gossip_node_settings {
     uint32_t ring_points_max;
     uint32_t token_choices; /* ring.token_choices; 0: the default, see gossip_tokens.c */
     bool has_compact_rings;
+    bool has_seeds; /* in its config, so a join is to be expected */
     bool tracks_paths; /* probe.reachability */
     /* The node has no readers until gossip_node_read. Views and rings are not built, but their
      * numbers and fingerprints advance as if they were. Read only by gossip_node_create. */

@@ -247,7 +247,8 @@ static bool is_default(const struct gossip_node *node) {
 static bool forgoes_choice(const struct gossip_node *node, enum membership_join_state state) {
     const bool is_ready = !membership_is_awaiting_data(node->membership);
     const bool is_placed = node->installed != NULL;
-    if (state == JOIN_IDLE && (is_placed || (is_ready && is_alone(node)))) {
+    const bool is_founder = is_alone(node) && !node->settings.has_seeds;
+    if (state == JOIN_IDLE && (is_placed || (is_ready && is_founder))) {
         return true;
     }
     const enum held_data held = node->tokens.held_data;

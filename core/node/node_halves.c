@@ -94,6 +94,7 @@ void node_settings_gossip(const struct henge_config *config, uint32_t packet_ove
         .token_choices = config->ring_token_choices,
         .tracks_paths = config->probe_reachability != 0 && config->profile == HENGE_PROFILE_HENGE,
         .has_compact_rings = config->ring_compact != 0,
+        .has_seeds = config->seeds_count > 0,
         .ring_roles = config->ring_roles,
     };
     memcpy(settings_out->ring_salt, config->ring_salt, sizeof(settings_out->ring_salt));

@@ -281,6 +281,18 @@ Test(default_tokens, an_early_activation_waits_for_a_configured_choice) {
     activate_founders_early(false);
 }
 
+/* A daemon is ready, and may be activated, before it has begun to join. */
+Test(default_tokens, an_activation_before_the_join_waits_for_the_choice) {
+    (void)start_all();
+    set(NEW, "ring.token_choices", "16");
+    set(NEW, "join", hosts[0].config.bind);
+    cr_assert_eq(host_start(NEW), HENGE_OK);
+    activate(NEW);
+    cr_assert_eq(host_join(NEW, 0, HOSTS_WAIT_MS), HENGE_OK);
+    stores_run(20 * SECOND);
+    cr_assert(look(NEW).is_active && look(NEW).has_chosen);
+}
+
 static void count_abandoned(void *count, enum henge_log_level, const char *line) {
     *(int *)count += strstr(line, "random instead of chosen") != nullptr;
 }
