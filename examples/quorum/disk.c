@@ -82,8 +82,9 @@ void disk_commit(MDB_txn *txn) {
     check(mdb_txn_commit(txn));
 }
 
-void disk_open(struct disk *disk, const char *directory) {
+void disk_open(struct disk *disk, const char *directory, const char *member) {
     path = directory;
+    disk->member = member;
     check(mdb_env_create(&disk->env));
     check(mdb_env_set_mapsize(disk->env, MAP_BYTES));
     check(mdb_env_open(disk->env, directory, MDB_NOTLS, 0600));
@@ -222,7 +223,8 @@ void disk_erase_span(const struct disk *disk, MDB_txn *txn, struct span span) {
 /* --- The whole database --- */
 
 /* It is shorter than a hash, so it sorts before every record. Its value is the big-endian data
- * version. LMDB's transaction ID would not do, because a compacting copy resets it. */
+ * version, followed by the member's name. LMDB's transaction ID would not do as the version,
+ * because a compacting copy resets it. */
 static MDB_val used_mark = {.mv_size = 1, .mv_data = ""};
 
 size_t disk_count(const struct disk *disk) {
@@ -240,11 +242,22 @@ bool disk_is_new(const struct disk *disk) {
     return stat.ms_entries == 0;
 }
 
+bool disk_is_foreign(const struct disk *disk) {
+    MDB_txn *txn = begin(disk, MDB_RDONLY);
+    const struct slice mark = find(disk, txn, used_mark);
+    const size_t start = sizeof(uint64_t), size = strlen(disk->member);
+    const bool is_foreign =
+        mark.size > start && (mark.size != start + size ||
+                              memcmp((const char *)mark.bytes + start, disk->member, size) != 0);
+    mdb_txn_abort(txn);
+    return is_foreign;
+}
+
 /* A database without a version counts as older than any that has one. */
 static uint64_t read_data_version(const struct disk *disk, MDB_txn *txn) {
     const struct slice mark = find(disk, txn, used_mark);
     uint64_t version = htobe64(1);
-    if (mark.size == sizeof(version)) {
+    if (mark.size >= sizeof(version)) {
         memcpy(&version, mark.bytes, sizeof(version));
     }
     return be64toh(version);
@@ -263,9 +276,11 @@ uint64_t disk_advance(const struct disk *disk, MDB_txn *txn) {
     const uint64_t previous = read_data_version(disk, txn);
     const uint64_t now_ms = (uint64_t)time(NULL) * 1000;
     const uint64_t version = now_ms > previous ? now_ms : previous + 1;
-    uint64_t encoded = htobe64(version);
-    MDB_val value = {.mv_size = sizeof(encoded), .mv_data = &encoded};
-    check(mdb_put(txn, disk->table, &used_mark, &value, 0));
+    const uint64_t encoded = htobe64(version);
+    MDB_val value = {.mv_size = sizeof(encoded) + strlen(disk->member)};
+    check(mdb_put(txn, disk->table, &used_mark, &value, MDB_RESERVE));
+    memcpy(value.mv_data, &encoded, sizeof(encoded));
+    memcpy((char *)value.mv_data + sizeof(encoded), disk->member, value.mv_size - sizeof(encoded));
     return version;
 }
 

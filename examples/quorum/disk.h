@@ -13,6 +13,7 @@
 struct disk {
     MDB_env *env;
     MDB_dbi table;
+    const char *member; /* the name of the member that has it open */
 };
 
 /* For one thread. Each read sees the latest commit. */
@@ -26,12 +27,15 @@ struct span {
     uint64_t first, last;
 };
 
-void disk_open(struct disk *disk, const char *directory);
+void disk_open(struct disk *disk, const char *directory, const char *member);
 void disk_close(struct disk *disk);
 
 /* A database is new until it has a record or has been marked as used. The mark distinguishes a
  * member that happens to have no keys from one that has lost them. */
 bool disk_is_new(const struct disk *disk);
+
+/* Returns whether another member was the last to use it. */
+bool disk_is_foreign(const struct disk *disk);
 
 /* Returns a number that is lower in an older copy of the database: see disk_advance. */
 uint64_t disk_data_version(const struct disk *disk);

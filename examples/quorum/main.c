@@ -178,6 +178,18 @@ static struct henge_node *open_node(const struct henge_config *config,
     return node;
 }
 
+/* henge recognizes its own files, but cannot tell whose database lies next to them. */
+static void open_disk(struct store *store, const struct henge_config *config) {
+    disk_open(&store->disk, config->data_dir, config->name);
+    if (disk_is_foreign(&store->disk) && !store->is_restored) {
+        errx(EXIT_FAILURE,
+             "the database in %s belongs to another member than %s. Do not erase it. Put this "
+             "member's own data back, or start under the other name. To merge its keys anyway, "
+             "including deleted ones, start once with --restored",
+             config->data_dir, config->name);
+    }
+}
+
 /* Serves until a signal arrives, which the mover also sends when the member has to leave. */
 static void serve(struct store *store, const sigset_t *signals) {
     struct worker workers[WORKERS_MAX];
@@ -223,7 +235,7 @@ int main(int argc, char **argv) {
     check_exposure(&address, store.token, &config);
     raise_descriptor_limit();
     store.node = open_node(&config, &log);
-    disk_open(&store.disk, config.data_dir);
+    open_disk(&store, &config);
     struct henge_admin *admin = admin_open(&store, &config, &log);
 
     store.listener = http_listen(&address);
@@ -243,9 +255,10 @@ int main(int argc, char **argv) {
     if (store.ending == DISK_REFUSED) {
         errx(EXIT_FAILURE,
              "the data_dir %s is refused, for the reason above. It may have the only copy of "
-             "some writes, so do not erase it. If this member has newer data, put that back. "
-             "Otherwise move it aside and start with an empty one, or start with --restored to "
-             "merge its keys, including deleted ones",
+             "some writes, so do not erase it. After a name conflict, stop or rename one of the "
+             "two processes. If this member has newer data, put that back. Otherwise move it "
+             "aside and start with an empty one, or start with --restored to merge its keys, "
+             "including deleted ones",
              config.data_dir);
     }
     return EXIT_SUCCESS;

@@ -179,7 +179,8 @@ def check_lost_majority(members):
 
 
 def check_old_database(members):
-    """A backup of only the database is refused, but a compacted copy of the current one is not."""
+    """A backup of only the database is refused, and so is another member's newer one. A compacted
+    copy of the current one is not."""
     member = members[0]
     database = f"{member.name}/data.mdb"
     member.stop(signal.SIGTERM)
@@ -194,6 +195,11 @@ def check_old_database(members):
     member.start()
     assert member.wait() == 1 and "gone back in time" in member.log()
     assert member.name in members[1].owners()
+    members[1].stop(signal.SIGTERM)
+    shutil.copy(f"{members[1].name}/data.mdb", database)
+    members[1].start()
+    member.start()
+    assert member.wait() == 1 and "belongs to another member" in member.log()
     shutil.copy("compacted/data.mdb", database)
     member.start()
     settle(members)
