@@ -194,18 +194,49 @@ static bool is_refilling(const struct member *member, const struct store_link *l
     return false;
 }
 
-static enum henge_status give_up_disk(struct henge_node *node, const char *name) {
-    const struct membership *membership = node->gossip->membership;
-    const uint64_t member = hash64_text(name);
-    const uint32_t slot = membership_find(membership, member);
-    enum henge_status status = node->store_links == NULL ? HENGE_UNSUPPORTED : HENGE_NOT_FOUND;
-    for (struct store_link *link = node->store_links; link != NULL; link = link->next) {
-        if (slot != UINT32_MAX && is_refilling(membership_member(membership, slot), link)) {
-            record_change(node, link, STORE_DISK_GIVEN_UP, member, 0);
-            status = HENGE_OK;
+static bool refills_any_store(const struct henge_node *node, uint32_t slot) {
+    const struct member *member = membership_member(node->gossip->membership, slot);
+    for (const struct store_link *link = node->store_links; link != nullptr; link = link->next) {
+        if (member->record != nullptr && is_refilling(member, link)) {
+            return true;
         }
     }
-    return status;
+    return false;
+}
+
+static bool is_given_up(const struct membership *membership, const struct store_call *call,
+                        uint32_t slot) {
+    for (size_t i = 0; i < call->given_up_count; i++) {
+        if (membership_find(membership, hash64_text(call->given_up[i])) == slot) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An empty disk may be waiting only for one that is given up, so the names must include it. */
+static enum henge_status give_up_disks(struct henge_node *node, const struct store_call *call) {
+    const struct membership *membership = node->gossip->membership;
+    if (node->store_links == nullptr) {
+        return HENGE_UNSUPPORTED;
+    }
+    for (size_t i = 0; i < call->given_up_count; i++) {
+        const uint32_t slot = membership_find(membership, hash64_text(call->given_up[i]));
+        if (slot == UINT32_MAX || !refills_any_store(node, slot)) {
+            return HENGE_NOT_FOUND;
+        }
+    }
+    for (uint32_t slot = 0; slot < membership_slots(membership); slot++) {
+        if (refills_any_store(node, slot) && !is_given_up(membership, call, slot)) {
+            return HENGE_REFUSED;
+        }
+    }
+    for (struct store_link *link = node->store_links; link != nullptr; link = link->next) {
+        for (size_t i = 0; i < call->given_up_count; i++) {
+            record_change(node, link, STORE_DISK_GIVEN_UP, hash64_text(call->given_up[i]), 0);
+        }
+    }
+    return HENGE_OK;
 }
 
 bool store_links_receive(struct henge_node *node, const uint8_t *message, size_t size,
@@ -497,8 +528,8 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         take(node, call->link, call);
         store_record_unlisted(node, call->unlisted);
         return HENGE_OK;
-    case STORE_GIVE_UP_DISK:
-        return give_up_disk(node, call->name);
+    case STORE_GIVE_UP_DISKS:
+        return give_up_disks(node, call);
     case STORE_GIVE:
         give(loop, node, call);
         return HENGE_OK;

@@ -134,8 +134,8 @@ enum store_operation {
     STORE_ANNOUNCE,
     STORE_AWAIT_DATA,
     STORE_LET_GO,
-    STORE_FORCE_DRAIN,  /* needs no link */
-    STORE_GIVE_UP_DISK, /* likewise; `name` is the member's */
+    STORE_FORCE_DRAIN,   /* needs no link */
+    STORE_GIVE_UP_DISKS, /* likewise */
     STORE_CONDITION,
     STORE_PROGRESS,
     STORE_INITIALIZED,
@@ -192,6 +192,9 @@ struct store_call {
     enum store_condition condition;
     const struct henge_condition_state *texts;
 
+    /* GIVE_UP_DISKS: the names of the members. */
+    const char *const *given_up;
+    size_t given_up_count;
     /* PROGRESS: as in struct marker, but exact, and with the blocker's name or "". */
     uint8_t percent;
     const char *blocker;

@@ -76,7 +76,11 @@ static void report_state(struct henge_transfers *transfers) {
               is_joining ? "join" : "leave", reason, names);
 }
 
+/* A member that is up on an empty disk must not be evicted, so report_disks names it instead. */
 static bool blocks_fill(const struct henge_transfers *transfers, const struct store_peer *peer) {
+    if (peer->is_up && peer->marker.is_newcomer) {
+        return false;
+    }
     if (peer->id == transfers->inquiries.blocker) {
         return true;
     }

@@ -185,8 +185,10 @@ bool takeover_step(struct henge_transfers *transfers) {
     return true;
 }
 
-enum henge_status henge_node_give_up_disk(struct henge_node *node, const char *name) {
-    struct store_call call = {.operation = STORE_GIVE_UP_DISK, .name = name};
+enum henge_status henge_node_give_up_disks(struct henge_node *node, const char *const *names,
+                                           size_t count) {
+    struct store_call call = {
+        .operation = STORE_GIVE_UP_DISKS, .given_up = names, .given_up_count = count};
     struct control control = {.kind = CONTROL_STORE, .store = &call};
     return node_call(node, &control);
 }

@@ -202,6 +202,7 @@ Test(takeover, an_eviction_does_not_get_another_members_disk_emptied) {
     run(60 * SECOND);
     mount_and_restart(1, 0);
     run(30 * SECOND);
+    cr_expect_eq(state_of(1), HENGE_TRANSFERS_REFUSED);
     cr_expect_eq(stores[1][0].discards, 0);
 }
 
@@ -227,19 +228,33 @@ Test(takeover, two_missing_mounts_make_their_ranges_unavailable_until_one_return
     cr_expect_eq(stores[0][0].discards, 0);
 }
 
+static enum henge_status give_up(const char *name, const char *other) {
+    const char *const names[] = {name, other};
+    return henge_node_give_up_disks(hosts[0].node, names, other != nullptr ? 2 : 1);
+}
+
 Test(takeover, or_until_an_operator_gives_them_up) {
     lose_two_of_three();
-    cr_expect_eq(henge_node_give_up_disk(hosts[0].node, "h2"), HENGE_NOT_FOUND);
-    cr_expect_eq(henge_node_give_up_disk(hosts[0].node, "nobody"), HENGE_NOT_FOUND);
-    cr_assert_eq(henge_node_give_up_disk(hosts[0].node, "h0"), HENGE_OK);
-    cr_assert_eq(henge_node_give_up_disk(hosts[0].node, "h1"), HENGE_OK);
+    cr_expect_eq(give_up("h0", "h2"), HENGE_NOT_FOUND);
+    cr_expect_eq(give_up("nobody", nullptr), HENGE_NOT_FOUND);
+    cr_assert_eq(give_up("h0", "h1"), HENGE_OK);
     expect_all_complete(3);
 }
 
 /* The other may have the only copy of a write, although the operator has not named it. */
-Test(takeover, neither_disk_is_emptied_after_one_has_been_given_up) {
+Test(takeover, one_of_two_missing_disks_cannot_be_given_up) {
     lose_two_of_three();
-    cr_assert_eq(henge_node_give_up_disk(hosts[2].node, "h0"), HENGE_OK);
+    cr_assert_eq(give_up("h0", nullptr), HENGE_REFUSED);
+    run(20 * SECOND);
+    expect_no_service(0);
+    expect_no_service(1);
+    mount_and_restart(1, 2);
+    expect_all_complete(3);
+}
+
+Test(takeover, a_given_up_disk_is_refused_but_not_emptied) {
+    lose_two_of_three();
+    cr_assert_eq(give_up("h0", "h1"), HENGE_OK);
     expect_all_complete(3);
     mount_and_restart(1, 2);
     run(20 * SECOND);
@@ -308,6 +323,6 @@ Test(takeover, a_lost_only_copy_has_to_be_given_up) {
     run(60 * SECOND);
     expect_no_service(2);
     cr_expect(has_cause(2, "disks_missing", "h2"));
-    cr_assert_eq(henge_node_give_up_disk(hosts[0].node, "h2"), HENGE_OK);
+    cr_assert_eq(give_up("h2", nullptr), HENGE_OK);
     expect_all_complete(3);
 }

@@ -57,7 +57,8 @@ int verb_give_up(int argc, char **argv) {
                "With quorum writes, keys are unavailable while too few of their disks remain, and "
                "the condition disks_missing names the members. This command lets them refill from "
                "whatever copies are left, and keeps them in the cluster. Replacing one disk at a "
-               "time needs no command. Run it on any member of the store.",
+               "time needs no command. Run it on any member of the store, and name every member "
+               "that runs on an empty disk.",
         .children = common_options_child};
     struct disks disks = {.names = json_array()};
     command_parse(&argp, argc, argv, &disks);
