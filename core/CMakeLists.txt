@@ -11,6 +11,7 @@ henge_room(runtime
         roles/io_receive.c
         roles/io_role.c roles/io_role_notify.c roles/key_spread.c roles/node_lifecycle.c roles/node_prefetch.c
         roles/messenger_io.c roles/placement_writer.c roles/role_loop.c roles/store_initialize.c roles/store_link.c
+        roles/own_metadata.c
         roles/store_departure.c roles/store_record.c roles/store_watch.c roles/topology_link.c
         roles/store_votes.c
         health/condition_posts.c health/serving.c

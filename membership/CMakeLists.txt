@@ -1,7 +1,7 @@
 # The protocol, without I/O.
 henge_room(membership
     SOURCES
-        departure.c diagnosis.c membership.c messages.c own_record.c
+        departure.c diagnosis.c membership.c messages.c metadata_space.c own_record.c
         ownership.c reactions.c reports.c returns.c step.c topology.c
         detector/datagram_path.c detector/detector.c detector/indirect.c detector/late_answers.c
         detector/congestion.c detector/link_quality.c detector/path_budget.c

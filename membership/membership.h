@@ -193,7 +193,7 @@ bool membership_broadcast(struct membership *membership, const void *payload, si
 /* Updates this node's record, keeping its name and generation and raising its payload version. The
  * ring state is unchanged, except that ACTIVE completes token selection. Returns HENGE_INVALID for
  * a bad field (record_fields_check names it), or HENGE_FULL if the record does not fit in one
- * datagram. */
+ * datagram, or takes reserved space (metadata_space.h). */
 enum henge_status membership_set_payload(struct membership *membership,
                                          const struct record_fields *fields, uint64_t now_ns);
 

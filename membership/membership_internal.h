@@ -70,8 +70,9 @@ struct membership {
     bool is_not_serving;
     /* A record with the real token choices while place.h hides them, and otherwise NULL. */
     struct record *hidden_choices;
-    bool is_unreachable;   /* REPORT_REACHABLE */
-    uint8_t link_findings; /* REPORT_LINK */
+    uint32_t reserved_markers; /* a bit for each index: metadata_space.h */
+    bool is_unreachable;       /* REPORT_REACHABLE */
+    uint8_t link_findings;     /* REPORT_LINK */
 
     struct absence absence;
     struct anti_entropy anti_entropy;

@@ -6,6 +6,7 @@
 #include "base/mutant.h"
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
+#include "membership/metadata_space.h"
 #include <string.h>
 
 void membership_own_fields(const struct membership *membership, struct record_fields *fields_out) {
@@ -180,11 +181,9 @@ static enum henge_status check(const struct membership *membership,
     if (record_fields_check(fields) != NULL) {
         return HENGE_INVALID;
     }
-    /* A record larger than a datagram could not be gossiped, and its node could not join. */
-    return record_encoding_bytes(fields) + RECORD_MESSAGE_BYTES >
-                   membership->state.settings.payload_bytes_max
-               ? HENGE_FULL
-               : HENGE_OK;
+    return metadata_fits(membership_metadata_excess(membership, fields, (struct metadata_size){}))
+               ? HENGE_OK
+               : HENGE_FULL;
 }
 
 /* `fields` may point into the strings of the current record. */

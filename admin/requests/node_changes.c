@@ -194,26 +194,15 @@ static json_t *record_changed(const struct worker_context *context) {
     return reply;
 }
 
-static json_t *pair_failed(const char *key, const char *value, enum henge_status status,
-                           size_t done_before) {
-    const char *before = done_before == 0 ? "" : "; the preceding pairs were set";
-    size_t bytes = strlen(key) + (value != NULL ? strlen(value) : 0);
-    if (status == HENGE_FULL) {
-        return control_error(henge_status_text(status),
-                             "set-meta %.64s: %zu bytes do not fit: metadata is limited to %d "
-                             "pairs and %d bytes in total; shorten it, or remove a pair with "
-                             "KEY=%s",
-                             key, bytes, HENGE_METADATA_PAIRS_MAX, HENGE_METADATA_BYTES, before);
-    }
-    if (status == HENGE_INVALID) {
-        return control_error(
-            henge_status_text(status),
-            "set-meta: \"%.64s=%.64s\" is not valid: role, region and zone are limited to %d "
-            "bytes, and control characters are not allowed%s",
-            key, value != NULL ? value : "", HENGE_LABEL_BYTES - 1, before);
-    }
+static json_t *pair_failed(struct henge_node *node, const char *key, const char *value,
+                           enum henge_status status, size_t done_before) {
+    char reason[256];
+    const bool is_explained =
+        henge_node_check_metadata(node, key, value, reason, sizeof(reason)) == status &&
+        reason[0] != '\0';
     return control_error(henge_status_text(status), "set-meta %.64s: %s%s", key,
-                         henge_status_text(status), before);
+                         is_explained ? reason : henge_status_text(status),
+                         done_before == 0 ? "" : "; the preceding pairs were set");
 }
 
 json_t *change_set_meta(struct worker_context *context, const json_t *request) {
@@ -233,7 +222,7 @@ json_t *change_set_meta(struct worker_context *context, const json_t *request) {
         enum henge_status status =
             henge_node_set_metadata(context->node, key, json_string_value(value));
         if (status != HENGE_OK && (status != HENGE_NOT_FOUND || !json_is_null(value))) {
-            return pair_failed(key, json_string_value(value), status, done_before);
+            return pair_failed(context->node, key, json_string_value(value), status, done_before);
         }
         done_before++;
     }

@@ -33,14 +33,22 @@ enum henge_status henge_node_prepare_restart(struct henge_node *node, unsigned t
 
 enum henge_status henge_node_set_metadata(struct henge_node *node, const char *key,
                                           const char *value) {
-    if (key == NULL || strlen(key) >= CONTROL_KEY_BYTES) {
-        return HENGE_INVALID;
-    }
-    if (value != NULL && strlen(value) > HENGE_METADATA_BYTES) {
-        return HENGE_FULL;
-    }
     struct control control = {.kind = CONTROL_SET_PAIR, .set_pair = {.key = key, .value = value}};
-    return node_call(node, &control);
+    return key == NULL ? HENGE_INVALID : node_call(node, &control);
+}
+
+enum henge_status henge_node_check_metadata(struct henge_node *node, const char *key,
+                                            const char *value, char *reason, size_t reason_bytes) {
+    struct control control = {.kind = CONTROL_SET_PAIR,
+                              .set_pair = {.key = key,
+                                           .value = value,
+                                           .is_check = true,
+                                           .reason = reason,
+                                           .reason_bytes = reason != NULL ? reason_bytes : 0}};
+    if (control.set_pair.reason_bytes > 0) {
+        reason[0] = '\0';
+    }
+    return key == NULL ? HENGE_INVALID : node_call(node, &control);
 }
 
 enum henge_status henge_node_set_weight(struct henge_node *node, unsigned weight) {

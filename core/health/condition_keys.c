@@ -64,7 +64,7 @@ static enum copy copy_of_marker(const struct marker *marker) {
                                   : COPY_PARTIAL;
 }
 
-/* Nothing is known about an unlisted store, so it is not blamed. */
+/* Nothing is known about a store without a marker, so it is not blamed. */
 static enum copy copy_of(const struct henge_view *view, int ring, uint32_t slot) {
     const struct view_member *member = view_member_in_slot(view, slot);
     struct markers markers;

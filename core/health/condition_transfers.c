@@ -26,7 +26,7 @@ struct tally {
     uint32_t stores; /* members that have any */
 };
 
-/* One marker stands for this node's stores: it is exact, and exists even if they are unlisted. */
+/* One marker stands for this node's stores, and is exact. */
 static void markers_of(const struct henge_node *node, const struct view_member *member,
                        bool is_self, struct markers *markers_out) {
     const struct transfer_inputs *inputs = &node->conditions.inputs.transfers;

@@ -58,8 +58,6 @@ enum control_kind {
     CONTROL_LOG,
 };
 
-enum { CONTROL_KEY_BYTES = 256 };
-
 /* Ownership of the call, and of everything that it points to, returns to the caller on
  * completion. */
 struct control {
@@ -83,6 +81,9 @@ struct control {
         } leave;
         struct {
             const char *key, *value;
+            bool is_check; /* change nothing, and fill `reason` */
+            char *reason;
+            size_t reason_bytes;
         } set_pair;
         struct {
             enum henge_health health;

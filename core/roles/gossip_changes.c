@@ -2,52 +2,14 @@
  * settings or the ring, or evict a member. They complete immediately. Gossip thread only. */
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/log.h"
 #include "core/health/serving.h"
 #include "core/health/condition_inputs.h"
 #include "core/health/conditions.h"
 #include "core/node/node_halves.h"
-#include "core/node/own_record.h"
-#include "core/managed/record/copy_report.h"
-#include "core/managed/record/space_report.h"
 #include "core/roles/gossip_role.h"
+#include "core/roles/own_metadata.h"
 #include "core/roles/store_link.h"
-#include "core/roles/store_record.h"
 #include <string.h>
-
-static enum henge_status put_pair(const struct control *control, struct record_fields *fields,
-                                  const char **problem_out, uint64_t now_ns) {
-    const enum henge_status status =
-        own_record_set_pair(fields, control->set_pair.key, control->set_pair.value);
-    *problem_out = status == HENGE_OK ? record_fields_check(fields) : NULL;
-    if (status != HENGE_OK || *problem_out != NULL) {
-        return status != HENGE_OK ? status : HENGE_INVALID;
-    }
-    return membership_set_payload(control->node->gossip->membership, fields, now_ns);
-}
-
-static enum henge_status set_pair(const struct control *control, uint64_t now_ns) {
-    struct henge_node *node = control->node;
-    struct record_fields fields;
-    const char *problem;
-    membership_own_fields(node->gossip->membership, &fields);
-    enum henge_status status = put_pair(control, &fields, &problem, now_ns);
-    /* Other metadata takes precedence over these reports, and over the markers of stores. */
-    if ((status == HENGE_FULL || problem != NULL) &&
-        strcmp(control->set_pair.key, SPACE_REPORT_KEY) != 0) {
-        membership_own_fields(node->gossip->membership, &fields);
-        (void)own_record_set_pair(&fields, SPACE_REPORT_KEY, NULL);
-        (void)own_record_set_pair(&fields, COPY_REPORT_KEY, NULL);
-        store_record_unlist(node, &fields);
-        status = put_pair(control, &fields, &problem, now_ns);
-    }
-    if (problem != NULL) {
-        log_write(&node->runtime->log, HENGE_LOG_WARN, "%s: %s", node->config.name, problem);
-    } else if (status == HENGE_OK) {
-        membership_claim_labels(node->gossip->membership, own_record_label(control->set_pair.key));
-    }
-    return status;
-}
 
 static enum henge_status evict_member(const struct control *control, uint64_t now_ns) {
     const struct henge_node *node = control->node;
@@ -130,7 +92,11 @@ enum henge_status gossip_role_change(struct gossip_role *role, struct control *c
     }
     switch (control->kind) {
     case CONTROL_SET_PAIR:
-        status = set_pair(control, now_ns);
+        if (control->set_pair.is_check) {
+            return own_metadata_check(node, control->set_pair.key, control->set_pair.value,
+                                      control->set_pair.reason, control->set_pair.reason_bytes);
+        }
+        status = own_metadata_set(node, control->set_pair.key, control->set_pair.value, now_ns);
         break;
     case CONTROL_SET_WEIGHT:
         status = gossip_node_set_weight(node->gossip, control->weight, now_ns);

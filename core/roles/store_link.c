@@ -12,6 +12,7 @@
 #include "core/roles/store_watch.h"
 #include "core/events/subscriptions.h"
 #include "membership/departure.h"
+#include "membership/metadata_space.h"
 #include "membership/wire/message.h"
 #include "ring/zone_risk.h"
 #include <inttypes.h>
@@ -255,8 +256,7 @@ bool store_links_receive(struct henge_node *node, const uint8_t *message, size_t
         return true;
     }
     for (struct store_link *link = node->store_links; link != NULL; link = link->next) {
-        if ((instance != link->instance && instance != STORE_ANY_INSTANCE) ||
-            link->datagrams.count == STORE_NOTES_MAX) {
+        if (instance != link->instance || link->datagrams.count == STORE_NOTES_MAX) {
             continue;
         }
         struct store_note *note =
@@ -348,12 +348,14 @@ static enum henge_status attach(struct henge_node *node, struct store_call *call
     for (; *place != NULL && (*place)->index == index; place = &(*place)->next) {
         index++;
     }
-    if (index == STORE_LINKS_MAX) {
+    ASSERT(index < STORE_LINKS_MAX); /* the metadata has space for far fewer */
+    if (store_record_reserve(node, index, call->refusal) != HENGE_OK) {
         return HENGE_FULL;
     }
     struct store_link *link =
         memory_alloc_zeroed(&node->runtime->memory, sizeof(*link), HENGE_MEMORY_CORE);
     if (link == NULL) {
+        membership_release_marker(node->gossip->membership, index);
         return HENGE_NO_MEMORY;
     }
     link->instance = ++node->store_instances;
@@ -415,6 +417,7 @@ static void end_link(struct henge_node *node, const struct store_call *call, uin
         /* At worst, a stale marker stays behind. */
         (void)store_record_announce(node, call->link, "", now_ns);
     }
+    membership_release_marker(node->gossip->membership, call->link->index);
     detach(node, call->link);
     report_conditions(node);
     report_progress(node);
@@ -526,7 +529,6 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         break;
     case STORE_TAKE:
         take(node, call->link, call);
-        store_record_unlisted(node, call->unlisted);
         return HENGE_OK;
     case STORE_GIVE_UP_DISKS:
         return give_up_disks(node, call);

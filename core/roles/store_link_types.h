@@ -10,9 +10,8 @@
 #include <stdatomic.h>
 
 enum {
-    STORE_RINGS_MAX = 16,   /* ring changes that may wait for a poll */
-    STORE_NOTES_MAX = 1024, /* deaths that may wait for a poll, and as many datagrams */
-    STORE_ANY_INSTANCE = 0  /* a datagram with this receiver goes to every store of the node */
+    STORE_RINGS_MAX = 16,  /* ring changes that may wait for a poll */
+    STORE_NOTES_MAX = 1024 /* deaths that may wait for a poll, and as many datagrams */
 };
 
 #define STORE_DEFAULT_NAME "transfers"
@@ -43,13 +42,6 @@ struct store_rings {
     const struct henge_ring *ring[2]; /* by enum henge_ring_which */
     uint32_t number;                  /* counts the pairs of the link, from 1 */
     bool follows_gap;                 /* rings before these were dropped */
-};
-
-/* The markers of a node whose record has no space for them (services/transfers/marker.h). */
-struct store_unlisted {
-    uint32_t payload_version; /* of the record to which they belong */
-    uint32_t count;           /* 0: they are in the record */
-    char markers[STORE_LINKS_MAX][STORE_MARKER_BYTES];
 };
 
 enum store_condition {
@@ -156,6 +148,7 @@ struct store_call {
     struct henge_events *events;
     struct store_alarms *alarms;
     bool is_empty;
+    struct henge_condition_state *refusal; /* filled if the result is HENGE_FULL */
 
     bool skips_rings; /* TAKE: drop those between the pair that is in use and the newest */
 
@@ -166,7 +159,6 @@ struct store_call {
     bool has_lost_changes, has_lost_majority, must_initialize;
     uint32_t doubts, gaps;     /* the alarms that this input accounts for */
     bool has_tentative_tokens; /* the node has yet to choose its ranges, so these rings lack them */
-    struct store_unlisted *unlisted;
 
     /* GIVE */
     uint32_t rings_released;      /* the oldest ones */

@@ -1,12 +1,12 @@
 /* core/roles/store_record.c - see store_record.h. */
 #include "core/roles/store_record.h"
+#include "core/diagnostics/condition_text.h"
 #include "core/node/own_record.h"
+#include "core/roles/own_metadata.h"
 #include "core/runtime/runtime_internal.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-
-enum { KEY_BYTES = 32, ARRIVED_BYTES = 17 };
 
 /* A node has only one such pair, so it covers all stores that have the first one's role. */
 static uint64_t common_arrived(const struct henge_node *node) {
@@ -20,61 +20,30 @@ static uint64_t common_arrived(const struct henge_node *node) {
     return first->arrived;
 }
 
-static void write_arrived(const struct henge_node *node, char text_out[ARRIVED_BYTES]) {
-    static_assert(sizeof(STORE_STALLED_VALUE) == ARRIVED_BYTES, "the pair has a fixed size");
-    (void)snprintf(text_out, ARRIVED_BYTES, "%016" PRIx64, common_arrived(node));
+static void write_arrived(const struct henge_node *node, char text_out[STORE_ARRIVED_BYTES]) {
+    static_assert(sizeof(STORE_STALLED_VALUE) == STORE_ARRIVED_BYTES, "the pair has a fixed size");
+    (void)snprintf(text_out, STORE_ARRIVED_BYTES, "%016" PRIx64, common_arrived(node));
     for (const struct store_link *link = node->store_links; link != NULL; link = link->next) {
         if (link->watch.is_stalled) {
-            memcpy(text_out, STORE_STALLED_VALUE, ARRIVED_BYTES);
+            memcpy(text_out, STORE_STALLED_VALUE, STORE_ARRIVED_BYTES);
         }
     }
 }
 
-static void write_key(const struct store_link *link, char key_out[KEY_BYTES]) {
-    (void)snprintf(key_out, KEY_BYTES, STORE_MARKER_PREFIX "%02" PRIu32, link->index);
-}
-
-/* Fails if the record has no space for the markers. */
-static enum henge_status publish_with_markers(struct henge_node *node, const char *arrived,
-                                              uint64_t now_ns) {
-    struct record_fields fields;
-    char keys[STORE_LINKS_MAX][KEY_BYTES];
-    membership_own_fields(node->gossip->membership, &fields);
-    enum henge_status status = own_record_set_pair(&fields, STORE_ARRIVED_KEY, arrived);
-    for (const struct store_link *link = node->store_links; link != NULL && status == HENGE_OK;
-         link = link->next) {
-        write_key(link, keys[link->index]);
-        status = own_record_set_pair(&fields, keys[link->index],
-                                     link->marker[0] != '\0' ? link->marker : NULL);
-        status = status == HENGE_NOT_FOUND ? HENGE_OK : status;
+enum henge_status store_record_reserve(struct henge_node *node, uint32_t index,
+                                       struct henge_condition_state *refusal_out) {
+    char text[METADATA_EXCESS_TEXT_BYTES];
+    const struct metadata_excess excess =
+        membership_reserve_marker(node->gossip->membership, index);
+    if (metadata_fits(excess)) {
+        return HENGE_OK;
     }
-    return status == HENGE_OK ? membership_set_payload(node->gossip->membership, &fields, now_ns)
-                              : status;
-}
-
-void store_record_unlist(struct henge_node *node, struct record_fields *fields) {
-    uint16_t kept = 0;
-    for (uint16_t i = 0; i < fields->metadata_count; i++) {
-        if (strncmp(fields->metadata[i].key, STORE_MARKER_PREFIX, strlen(STORE_MARKER_PREFIX)) !=
-            0) {
-            fields->metadata[kept++] = fields->metadata[i];
-        }
-    }
-    fields->metadata_count = kept;
-    for (struct store_link *link = node->store_links; link != NULL; link = link->next) {
-        store_link_wake(link); /* it now gets the markers from STORE_TAKE */
-    }
-}
-
-/* The new payload version makes the other stores ask for the markers. */
-static enum henge_status publish_without_markers(struct henge_node *node, const char *arrived,
-                                                 uint64_t now_ns) {
-    struct record_fields fields;
-    membership_own_fields(node->gossip->membership, &fields);
-    store_record_unlist(node, &fields);
-    const enum henge_status status = own_record_set_pair(&fields, STORE_ARRIVED_KEY, arrived);
-    return status == HENGE_OK ? membership_set_payload(node->gossip->membership, &fields, now_ns)
-                              : status;
+    own_metadata_describe(excess, text);
+    CONDITION_CAUSE(refusal_out, "%s", text);
+    CONDITION_REMEDY(refusal_out, "shorten or remove pairs of this node's metadata%s%s",
+                     index > 0 ? ", or create fewer transfers on it" : "",
+                     excess.is_of_datagram ? ", or raise datagram_bytes" : "");
+    return HENGE_FULL;
 }
 
 bool store_record_may_change(const struct henge_node *node) {
@@ -83,12 +52,21 @@ bool store_record_may_change(const struct henge_node *node) {
 }
 
 enum henge_status store_record_publish(struct henge_node *node, uint64_t now_ns) {
-    char arrived[ARRIVED_BYTES];
+    struct record_fields fields;
+    char arrived[STORE_ARRIVED_BYTES];
+    char keys[STORE_LINKS_MAX][STORE_MARKER_KEY_BYTES];
     write_arrived(node, arrived);
-    const enum henge_status status = publish_with_markers(node, arrived, now_ns);
-    return status == HENGE_FULL || status == HENGE_INVALID
-               ? publish_without_markers(node, arrived, now_ns)
-               : status;
+    membership_own_fields(node->gossip->membership, &fields);
+    enum henge_status status = own_record_set_pair(&fields, STORE_ARRIVED_KEY, arrived);
+    for (const struct store_link *link = node->store_links; link != NULL && status == HENGE_OK;
+         link = link->next) {
+        marker_write_key(link->index, keys[link->index]);
+        status = own_record_set_pair(&fields, keys[link->index],
+                                     link->marker[0] != '\0' ? link->marker : NULL);
+        status = status == HENGE_NOT_FOUND ? HENGE_OK : status;
+    }
+    return status == HENGE_OK ? membership_set_payload(node->gossip->membership, &fields, now_ns)
+                              : status;
 }
 
 enum henge_status store_record_announce(struct henge_node *node, struct store_link *link,
@@ -101,17 +79,4 @@ enum henge_status store_record_announce(struct henge_node *node, struct store_li
         memcpy(link->marker, before, sizeof(before));
     }
     return status;
-}
-
-void store_record_unlisted(const struct henge_node *node, struct store_unlisted *unlisted_out) {
-    const struct record *record = membership_member(node->gossip->membership, 0)->record;
-    char key[KEY_BYTES];
-    unlisted_out->payload_version = record->payload_version;
-    unlisted_out->count = 0;
-    for (const struct store_link *link = node->store_links; link != NULL; link = link->next) {
-        write_key(link, key);
-        if (link->marker[0] != '\0' && record_metadata_get(record, key) == NULL) {
-            memcpy(unlisted_out->markers[unlisted_out->count++], link->marker, STORE_MARKER_BYTES);
-        }
-    }
 }

@@ -146,13 +146,21 @@ HENGE_PUBLIC void henge_node_destroy(struct henge_node *node);
 
 /* Sets one of this node's metadata keys, or removes it if `value` is NULL. The keys role, region
  * and zone set the corresponding member fields. Returns HENGE_FULL if the metadata would exceed
- * HENGE_METADATA_BYTES or would not fit in one datagram.
+ * HENGE_METADATA_BYTES or would not fit in one datagram, counting the space that
+ * henge_transfers_create has reserved. The log then says how many bytes are missing.
  *
  * After HENGE_OK, the next read-side critical section sees the change in both the member list and
  * the ring. If the memory for views is used up, the change becomes visible once old ones are
  * released. The same applies to all mutating calls below. [may block, about a millisecond] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_node_set_metadata(struct henge_node *node, const char *key, const char *value);
+
+/* Returns what henge_node_set_metadata would, but changes nothing. For HENGE_FULL and
+ * HENGE_INVALID, `reason` explains the problem, such as how many bytes are missing; it may be NULL.
+ * [may block, about a millisecond] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_node_check_metadata(struct henge_node *node, const char *key, const char *value, char *reason,
+                          size_t reason_bytes);
 
 /* Sets the node's weight, 0..100, which multiplies its number of virtual nodes. Its share of the
  * keys is roughly proportional to the weight, and a node with weight 0 owns none. The value stays

@@ -192,8 +192,8 @@ enum henge_transfers_state {
 
 /* Creates the transfers for one store; `options` may be NULL. No range is complete at first, since
  * the store has missed the writes made while it was down; but see has_quorum_writes. Uses one
- * reader, one subscription and the metadata pair henge.arrived (31 bytes), and a second pair while
- * there is space for it.
+ * reader and one subscription. Until it is destroyed, it reserves 119 bytes of the node's metadata
+ * in one pair, and all transfers share another of 31 bytes. So one leaves 874 bytes in 62 pairs.
  *
  * HENGE_INVALID: an option is out of range, there is no data_dir although the store is not empty,
  * or has_quorum_writes lacks a setting. HENGE_CONFLICT: another node has transfers in data_dir,
@@ -201,9 +201,9 @@ enum henge_transfers_state {
  * an earlier run was HENGE_TRANSFERS_REFUSED; exit as for that. The call may first wait up to 5 s
  * for the join, to find out whether the node has to leave. HENGE_SYSTEM: data_dir cannot be read or
  * locked, or cannot be written to forget a data_version. The log explains any problem with a
- * setting or the directory. HENGE_FULL: the node has 32 stores, or no capacity for another reader,
- * subscription or metadata pair. HENGE_UNSUPPORTED: the state in data_dir is from a later release.
- * HENGE_STOPPED, HENGE_NO_MEMORY.
+ * setting or the directory. HENGE_FULL: the node has no capacity for another reader or
+ * subscription, or its metadata lacks that space, and the log says how much. HENGE_UNSUPPORTED: the
+ * state in data_dir is from a later release. HENGE_STOPPED, HENGE_NO_MEMORY.
  * [may block, for disk reads, and for the join and the leave before HENGE_CONFLICT] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_transfers_create(struct henge_node *node, const struct henge_transfers_options *options,

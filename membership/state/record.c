@@ -183,7 +183,6 @@ enum {
     HEADER_FIXED_BYTES = 1 + 1 + 8 + 4 + 1 + 2 + 2 + 2 + 1,
     /* boot ID, commitment, three string lengths, metadata count */
     TAIL_FIXED_BYTES = RECORD_BOOT_BYTES + RECORD_PROOF_BYTES + 3 + 2,
-    PAIR_FIXED_BYTES = 1 + 2,
     RING_STATE_MASK = 0x03,
     CHOICES_FOLLOW = 0x04 /* in the same byte as the ring state */
 };
@@ -205,7 +204,7 @@ size_t record_encoding_bytes(const struct record_fields *fields) {
     size_t total = record_boot_id_offset(fields) + TAIL_FIXED_BYTES + fields->role_bytes +
                    fields->region_bytes + fields->zone_bytes;
     for (size_t i = 0; i < fields->metadata_count; i++) {
-        total += PAIR_FIXED_BYTES + (size_t)fields->metadata[i].key_bytes +
+        total += PAIR_ENCODED_OVERHEAD_BYTES + (size_t)fields->metadata[i].key_bytes +
                  fields->metadata[i].value_bytes;
     }
     return total;

@@ -24,7 +24,8 @@ enum {
     RECORD_WEIGHT_MAX = 100,
     RECORD_VNODES_MAX = 1000,
     PAIR_KEY_BYTES_MAX = 255, /* a metadata key has a one-byte length */
-    PAIR_OVERHEAD_BYTES = 2
+    PAIR_OVERHEAD_BYTES = 2,
+    PAIR_ENCODED_OVERHEAD_BYTES = 1 + 2 /* the lengths of the key and the value */
 };
 
 enum record_label { LABEL_ROLE = 1, LABEL_REGION = 2, LABEL_ZONE = 4 };

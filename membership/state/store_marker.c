@@ -27,6 +27,11 @@ enum { STATE_STANDING = 7, STATE_COVERED = 1 << 3, STATE_TIDY = 1 << 4, STATE_RE
 enum { STATE_NEWCOMER = 1 << 17 };
 enum { STATE_HASTE_SHIFT = 5, STATE_CHECKS_SHIFT = 8 };
 
+void marker_write_key(uint32_t index, char key_out[STORE_MARKER_KEY_BYTES]) {
+    (void)snprintf(key_out, STORE_MARKER_KEY_BYTES, STORE_MARKER_PREFIX "%02" PRIu32,
+                   index % STORE_LINKS_MAX);
+}
+
 void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]) {
     const int used = snprintf(text_out, STORE_MARKER_BYTES,
                               "%" PRIx32 " %" PRIx32 " %" PRIx32 " %08" PRIx32 " %d %x %x",
@@ -120,4 +125,16 @@ void record_markers(const struct record *record, struct markers *markers_out) {
 bool record_has_stalled_store(const struct record *record) {
     const char *arrived = record_metadata_get(record, STORE_ARRIVED_KEY);
     return arrived != NULL && strcmp(arrived, STORE_STALLED_VALUE) == 0;
+}
+
+bool record_lacks_markers(const struct record *record) {
+    struct markers markers;
+    record_markers(record, &markers);
+    return markers.count == 0 && record_metadata_get(record, STORE_ARRIVED_KEY) != nullptr;
+}
+
+bool record_may_hide_markers(const struct record *record) {
+    struct henge_version version;
+    return record_lacks_markers(record) && (!boot_id_version(record_boot_id(record), &version) ||
+                                            (version.major == 0 && version.minor < 9));
 }

@@ -18,8 +18,12 @@
 #include "membership/state/record_marks.h"
 
 enum {
-    STORE_LINKS_MAX = 32, /* stores per node */
-    STORE_MARKER_BYTES = 112,
+    STORE_LINKS_MAX = 32, /* markers per record */
+    /* The sizes of the longest texts, with their NULs. Each store reserves them in its node's
+     * metadata (metadata_space.h), so raising one takes space from applications. */
+    STORE_MARKER_KEY_BYTES = 15,
+    STORE_MARKER_BYTES = 104,
+    STORE_ARRIVED_BYTES = 17,
     MARKER_NO_MAJORITY = UINT8_MAX, /* see `missing` */
     MARKER_HASTE_MAX = 7
 };
@@ -96,6 +100,7 @@ static inline bool marker_is_refilling(const struct marker *marker) {
     return marker->is_newcomer && marker->standing == STANDING_DISCARDING;
 }
 
+void marker_write_key(uint32_t index, char key_out[STORE_MARKER_KEY_BYTES]);
 void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]);
 /* Returns false if the text is malformed. */
 bool marker_read(const char *text, struct marker *marker_out);
@@ -106,5 +111,10 @@ void markers_parse(const struct record_fields *fields, struct markers *markers_o
 void record_markers(const struct record *record, struct markers *markers_out);
 /* Returns whether a store of the member has stopped polling, so that its markers are outdated. */
 bool record_has_stalled_store(const struct record *record);
+/* Returns whether the member has had a store in this generation, but shows no marker. */
+bool record_lacks_markers(const struct record *record);
+/* Returns whether it may be running that store all the same. Releases before 0.9.0 omit their
+ * markers if the application's metadata leaves no space for them. */
+bool record_may_hide_markers(const struct record *record);
 
 #endif

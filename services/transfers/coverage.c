@@ -7,8 +7,7 @@
 void coverage_step(struct henge_transfers *transfers) {
     struct own_disk *disk = &transfers->disk;
     const struct peer_table *peers = &transfers->peers;
-    bool is_mixed = transfers->unlisted.count > 0; /* the others cannot see this store's option */
-    bool is_undeclared = false, is_in_debt = false;
+    bool is_mixed = false, is_undeclared = false, is_in_debt = false;
     FOR_EACH_BUSY_PEER(peer, peers) {
         is_mixed |= peer != transfers->self && peer_lacks_option(peer);
         is_undeclared |= peer_is_in_a_ring(peer) && peer->disk.is_uncovered && peer->disk.id == 0;
@@ -29,6 +28,6 @@ void coverage_step(struct henge_transfers *transfers) {
             transfers->env->log, HENGE_LOG_INFO, "%s: %s", transfers->self->name,
             disk->is_covered
                 ? "its data has been handed off, so the rules for quorum writes now apply to it"
-                : "the rules for quorum writes are suspended, because a member runs without them or lacks space for its marker");
+                : "the rules for quorum writes are suspended, because a member runs without them");
     }
 }

@@ -11,45 +11,6 @@
 
 enum { OFFERED_MAX = 256, MISSING_MAX = 24 };
 
-/* --- Unlisted markers (marker.h) --- */
-
-static uint64_t request_markers(struct henge_transfers *transfers, struct store_peer *peer) {
-    struct message message;
-    if (peer->request_ns <= transfers->now_ns) {
-        message_start(&message, transfers, peer, STORE_GET_MARKERS);
-        message.header.to = STORE_ANY_INSTANCE;
-        message.header.get_markers.role_id = transfers->link->role_id;
-        message_add(&message, &(struct store_entry){.words = {0, 0}});
-        message_flush(&message);
-        roster_markers_requested(transfers, peer);
-    }
-    return peer->request_ns;
-}
-
-static void send_markers(struct henge_transfers *transfers, const struct store_note *request,
-                         const struct store_header *header) {
-    const struct store_peer asker = {
-        .id = request->member, .generation = request->generation, .marker.instance = header->from};
-    struct markers markers;
-    struct message message;
-    if (header->get_markers.role_id != transfers->link->role_id) {
-        return;
-    }
-    markers_read_unlisted(&transfers->unlisted, transfers->link->role_id, &markers);
-    message_start(&message, transfers, &asker, STORE_MARKERS);
-    message.header.markers.payload_version = transfers->unlisted.payload_version;
-    message.header.markers.total = markers.count;
-    for (uint32_t i = 0; i < markers.count; i++) {
-        const struct marker *marker = &markers.all[i];
-        message_add(&message, &(struct store_entry){.marker = {marker->name_id, marker->instance,
-                                                               marker->digest, marker->is_clear}});
-    }
-    for (uint32_t i = 0; i < markers.count; i++) {
-        bytes_put_u64(&message.writer, markers.all[i].origin);
-    }
-    message_flush(&message);
-}
-
 /* --- Receiving --- */
 
 /* A range that was given up is offered only when no reader can still accept a write for it. With
@@ -211,19 +172,10 @@ void exchange_receive(struct henge_transfers *transfers, const struct store_note
     if (!store_message_check(&reader, &header)) {
         return;
     }
-    if (header.kind == STORE_GET_MARKERS) {
-        send_markers(transfers, note, &header);
-        return;
-    }
-    if (header.to == STORE_ANY_INSTANCE || peer == NULL || peer == transfers->self ||
-        peer->generation != note->generation) {
+    if (peer == NULL || peer == transfers->self || peer->generation != note->generation) {
         return;
     }
     peer_table_touch(&transfers->peers, peer);
-    if (header.kind == STORE_MARKERS) {
-        roster_take_markers(transfers, peer, &header, &reader);
-        return;
-    }
     if (!peer_is_paired(peer) || header.from != peer->marker.instance) {
         return;
     }
@@ -340,17 +292,11 @@ uint64_t exchange_step(struct henge_transfers *transfers) {
     const uint64_t now_ns = transfers->now_ns;
     uint64_t next_ns = TIME_NEVER;
     FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
-        if (peer == transfers->self || !peer->is_up) {
+        if (peer == transfers->self || !peer_is_paired(peer)) {
             continue;
         }
         if (transfers->outgoing.count >= OUTGOING_MAX) {
             break;
-        }
-        if (peer->lacks_markers) {
-            next_ns = time_earlier(next_ns, request_markers(transfers, peer));
-        }
-        if (!peer_is_paired(peer)) {
-            continue;
         }
         if (peer->source.unreported.count > 0) {
             send_receipts(transfers, peer);

@@ -15,18 +15,12 @@ enum { PROGRESS_STEP_PERCENT = 10 };
 #define DIGEST_PAUSE_NS (1 * NS_PER_S)
 
 static struct outlook outlook_of(const struct henge_transfers *transfers) {
-    const bool is_waiting_for_quiet = quiet_any_lagging(transfers, is_waited_for);
     struct outlook outlook = {
-        .is_waiting = is_waiting_for_quiet,
-        .is_moving = is_waiting_for_quiet,
+        .is_waiting = quiet_any_lagging(transfers, is_waited_for),
         .is_steady = true,
         .has_next = henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]) > 0};
     FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
-        const bool is_waiting = is_waited_for(transfers, peer);
-        const bool was_complete =
-            peer->is_up && peer->marker.digest == peer_digest(peer) && !peer_is_owed(peer);
-        outlook.is_waiting |= is_waiting;
-        outlook.is_moving |= is_waiting && !(peer->lacks_markers && was_complete);
+        outlook.is_waiting |= is_waited_for(transfers, peer);
         outlook.is_in_debt |= peer->is_in_ring[HENGE_RING_NEXT] && peer_is_owed(peer);
         outlook.is_steady &= peer_is_steady(peer);
     }
@@ -169,13 +163,10 @@ bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook)
     /* If it is announced anyway, the digest need not wait for its turn. */
     marker.digest = (uint32_t)choose(transfers, marker.digest, peer_digest(self),
                                      has_new_disk ? 0 : own_marker_digest_ns(transfers));
-    /* Stop checks have nothing else to go by if the markers are unlisted. */
-    if (transfers->maintains_arrived || transfers->unlisted.count > 0) {
+    if (transfers->maintains_arrived) {
         arrived =
             choose(transfers, arrived, henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT]),
                    transfers->rings.fingerprint_ns + own_marker_delay_ns(transfers));
-    } else {
-        arrived = 0;
     }
     roster_own_digest(transfers, marker.digest);
     *outlook = outlook_of(transfers);

@@ -176,6 +176,5 @@ void peer_table_remove(struct peer_table *peers, uint32_t index) {
     ranges_clear(&peer->debt, peers->memory);
     ranges_clear(&peer->disk.lapsed, peers->memory);
     ranges_clear(&peer->testimony.doubts, peers->memory);
-    memory_release(peers->memory, peer->requested, sizeof(*peer->requested), HENGE_MEMORY_CORE);
     memory_release(peers->memory, peer, sizeof(*peer), HENGE_MEMORY_CORE);
 }

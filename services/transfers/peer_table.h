@@ -11,13 +11,6 @@
 #include "services/transfers/origin.h"
 #include "services/transfers/source.h"
 
-/* The last answer of a member whose markers are unlisted (marker.h). */
-struct requested_markers {
-    uint64_t generation;
-    uint32_t payload_version;
-    struct markers markers;
-};
-
 struct store_peer {
     uint64_t id;    /* hash of the name */
     uint32_t index; /* in the table */
@@ -38,15 +31,12 @@ struct store_peer {
     bool is_stalled; /* its store has stopped polling */
     bool has_chosen_tokens;
     bool has_other_names; /* it has stores of this role, but none of this name */
+    bool lacks_markers;   /* it is up, and record_lacks_markers */
+    bool hides_markers;   /* record_may_hide_markers, so nothing is known about its disk */
     bool is_foreign;      /* it belongs to another store (origin.h) */
     bool had_store;       /* in any generation */
     bool is_out;          /* evicted, or gone after a handoff: it holds nothing */
     bool is_behind;       /* it is in the next ring and does not have all its data for it */
-
-    /* roster.c: these fields are used if its markers are unlisted. */
-    struct requested_markers *requested;  /* NULL: it has never answered */
-    bool lacks_markers;                   /* those of its current record have not been received */
-    uint64_t request_ns, request_wait_ns; /* when to ask for them, and the backoff after that */
 
     /* ownership.c: these fields come from the rings, and are indexed by enum henge_ring_which. A
      * digest identifies the set of owned ranges. */
@@ -210,7 +200,8 @@ static inline bool peer_is_superseded(const struct store_peer *peer) {
 
 /* Returns whether it can be a source. A holder that cannot is treated as if it were down. */
 static inline bool peer_is_readable(const struct store_peer *peer) {
-    return peer->is_up && !peer->is_foreign && !peer_is_void(peer) && !peer_is_superseded(peer) &&
+    return peer->is_up && !peer->is_foreign && !peer->hides_markers && !peer_is_void(peer) &&
+           !peer_is_superseded(peer) &&
            (peer->marker.disk == 0 || peer->marker.standing >= STANDING_CLAIMING);
 }
 

@@ -96,18 +96,13 @@ static enum henge_status take_input(struct henge_transfers *transfers,
     *input_out = (struct store_call){.operation = STORE_TAKE,
                                      .skips_rings = transfers->standby.is_on,
                                      .doubts = transfers->progress.doubts,
-                                     .gaps = transfers->progress.gaps,
-                                     .unlisted = &transfers->unlisted};
+                                     .gaps = transfers->progress.gaps};
     if (!atomic_load_explicit(&transfers->link->has_input, memory_order_relaxed) &&
         !transfers->progress.must_retake && !transfers->roster.has_tentative_tokens &&
         !transfers->standby.is_on) {
         return HENGE_OK;
     }
-    const enum henge_status status = store_call(transfers, input_out);
-    if (transfers->unlisted.count > 0) {
-        schedule_scan(&transfers->schedule); /* the node's stores may have changed */
-    }
-    return status;
+    return store_call(transfers, input_out);
 }
 
 /* Process changes before datagrams, so that a receipt never cancels a debt that arose after it. */
@@ -212,7 +207,7 @@ static void decide(struct henge_transfers *transfers, const struct outlook *outl
         .is_informed = self->is_up && !disk_is_in_doubt(&transfers->disk) &&
                        views_delayed == transfers->progress.views_delayed,
         .is_calm = self->state == HENGE_RING_ACTIVE && is_steady && outlook->has_next &&
-                   !outlook->is_moving,
+                   !outlook->is_waiting,
         .is_waiting = outlook->is_waiting,
         .lacks_successors = departure_lacks_successors(transfers),
         .has_surplus = holdings_have_surplus(&transfers->holdings),

@@ -16,7 +16,7 @@ static bool is_steady_owner(const struct store_peer *peer) {
 }
 
 static bool is_running(const struct henge_transfers *transfers, const struct store_peer *peer) {
-    return peer_is_paired(peer) && !peer->is_suspect && !peer->is_stalled && !peer->lacks_markers &&
+    return peer_is_paired(peer) && !peer->is_suspect && !peer->is_stalled &&
            peer->marker.origin == transfers->creation.origin;
 }
 

@@ -50,8 +50,7 @@ static void decide_drain(struct release *release, const struct release_facts *fa
 bool release_decide(struct release *release, const struct release_facts *facts, uint64_t now_ns) {
     const bool is_calm = facts->is_informed && facts->is_calm;
     release->calm_ns = is_calm ? time_earlier(release->calm_ns, now_ns) : TIME_NEVER;
-    const bool is_kept_long_enough =
-        is_calm && !facts->is_waiting && now_ns - release->calm_ns >= release->keep_ns;
+    const bool is_kept_long_enough = is_calm && now_ns - release->calm_ns >= release->keep_ns;
     release->may_delete = is_kept_long_enough && release->is_quiesced && facts->has_surplus &&
                           !facts->lacks_successors;
     decide_drain(release, facts, now_ns);

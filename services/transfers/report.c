@@ -76,9 +76,10 @@ static void report_state(struct henge_transfers *transfers) {
               is_joining ? "join" : "leave", reason, names);
 }
 
-/* A member that is up on an empty disk must not be evicted, so report_disks names it instead. */
+/* A member that is up on an empty disk, or hides its marker, must not be evicted. So report_disks
+ * and report_unpaired name those instead. */
 static bool blocks_fill(const struct henge_transfers *transfers, const struct store_peer *peer) {
-    if (peer->is_up && peer->marker.is_newcomer) {
+    if (peer->is_up && (peer->marker.is_newcomer || peer->hides_markers)) {
         return false;
     }
     if (peer->id == transfers->inquiries.blocker) {
@@ -122,17 +123,37 @@ static bool has_other_names(const struct henge_transfers *, const struct store_p
     return peer->is_up && peer->has_other_names && peer_is_in_a_ring(peer);
 }
 
-static void report_names(struct henge_transfers *transfers) {
-    char names[NAMES_BYTES];
-    bool has_any = false;
+static bool hides_markers(const struct henge_transfers *, const struct store_peer *peer) {
+    return peer->is_up && peer->hides_markers;
+}
+
+/* The test must fail for every quiet peer. */
+static bool is_any_busy(const struct henge_transfers *transfers, peer_test *test) {
     FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
-        has_any |= has_other_names(transfers, peer);
+        if (test(transfers, peer)) {
+            return true;
+        }
     }
-    if (is_due(transfers, has_any, GRACE_NS, &transfers->reports.names_ns) &&
+    return false;
+}
+
+static void report_unpaired(struct henge_transfers *transfers) {
+    char names[NAMES_BYTES];
+    if (is_due(transfers, is_any_busy(transfers, has_other_names), GRACE_NS,
+               &transfers->reports.names_ns) &&
         write_names(transfers, has_other_names, names) > 0) {
         log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: no data can move to or from these members, because their transfers have "
                   "other names: %s. Use the same henge_transfers_options.name on every member",
+                  transfers->self->name, names);
+    }
+    if (is_due(transfers, is_any_busy(transfers, hides_markers), GRACE_NS,
+               &transfers->reports.hidden_ns) &&
+        write_names(transfers, hides_markers, names) > 0) {
+        log_write(transfers->env->log, HENGE_LOG_WARN,
+                  "%s: no data can move to or from these members, and no tombstones can be "
+                  "dropped, because they run henge 0.8 and their metadata has no marker: %s. Free "
+                  "150 bytes of it, and 119 for each further store, and upgrade them",
                   transfers->self->name, names);
     }
 }
@@ -419,7 +440,7 @@ void report_step(struct henge_transfers *transfers) {
     report_holders(transfers);
     report_disks(transfers);
     report_majority(transfers);
-    report_names(transfers);
+    report_unpaired(transfers);
     report_state(transfers);
     report_fills(transfers);
     report_surplus(transfers);

@@ -7,9 +7,6 @@
 #include "henge/conditions.h"
 #include <string.h>
 
-#define REQUEST_STEP_NS (125 * NS_PER_MS)
-#define REQUEST_LAST_NS (8 * NS_PER_S)
-
 /* How many evicted members are remembered, for stores that missed the eviction. */
 enum { OUT_MAX = 1024 };
 
@@ -115,51 +112,6 @@ void roster_take_out(struct henge_transfers *transfers, struct store_peer *peer,
     }
 }
 
-/* A node that has destroyed its stores never answers, hence the backoff. */
-void roster_markers_requested(const struct henge_transfers *transfers, struct store_peer *peer) {
-    peer->request_wait_ns =
-        min_of(peer->request_wait_ns * 3 / 2 + REQUEST_STEP_NS, REQUEST_LAST_NS);
-    peer->request_ns = transfers->now_ns + peer->request_wait_ns;
-}
-
-void roster_take_markers(struct henge_transfers *transfers, struct store_peer *peer,
-                         const struct store_header *header, struct bytes_reader *reader) {
-    struct store_entry entry;
-    if (header->count != header->markers.total || header->count > STORE_LINKS_MAX) {
-        return;
-    }
-    if (peer->requested == NULL) {
-        peer->requested =
-            memory_alloc_zeroed(&transfers->memory, sizeof(*peer->requested), HENGE_MEMORY_CORE);
-    }
-    struct requested_markers *requested = peer->requested;
-    if (requested == NULL || (requested->generation == peer->generation &&
-                              requested->payload_version >= header->markers.payload_version)) {
-        return;
-    }
-    struct markers markers = {};
-    while (markers.count < header->count && store_entry_get(reader, header->kind, &entry) &&
-           entry.marker.instance != 0) {
-        markers.all[markers.count++] = (struct marker){.role_id = transfers->link->role_id,
-                                                       .name_id = entry.marker.name_id,
-                                                       .instance = entry.marker.instance,
-                                                       .digest = entry.marker.digest,
-                                                       .is_clear = entry.marker.is_clear != 0};
-    }
-    for (uint32_t i = 0; i < markers.count; i++) {
-        markers.all[i].origin = bytes_get_u64(reader);
-    }
-    if (reader->failed) {
-        return;
-    }
-    requested->generation = peer->generation;
-    requested->payload_version = (uint32_t)header->markers.payload_version;
-    requested->markers = markers;
-    /* The next scan reads the member again. */
-    peer->payload_version = UINT32_MAX;
-    schedule_scan(&transfers->schedule);
-}
-
 void roster_restore(struct store_peer *peer, const struct saved_peer *saved) {
     peer->generation = saved->generation;
     peer->instance = saved->instance;
@@ -226,13 +178,28 @@ static void take_self(struct henge_transfers *transfers, const struct henge_view
     self->scan = transfers->roster.scans;
 }
 
+static void take_marker(const struct henge_transfers *transfers, struct store_peer *peer,
+                        const struct henge_member *member, const struct marker *marker) {
+    peer->marker = marker != NULL ? *marker : (struct marker){0};
+    peer->is_stalled = record_has_stalled_store(member->record);
+    peer->lacks_markers = member->status <= HENGE_SUSPECT && record_lacks_markers(member->record);
+    peer->hides_markers = record_may_hide_markers(member->record);
+    peer->had_store |= marker != NULL || peer->lacks_markers;
+    /* The last marker of a store that is closed stands, but a hidden one may have keys anywhere. */
+    if (marker != NULL || peer->hides_markers) {
+        peer->extent = marker_extent(&peer->marker);
+    }
+    classify(transfers, peer);
+}
+
 static void take_member(struct henge_transfers *transfers, struct store_peer *peer,
                         const struct henge_member *member, const struct marker *marker) {
     const bool is_up = member->status <= HENGE_SUSPECT;
     const bool has_restarted = peer->generation != 0 && peer->generation != member->generation;
+    const bool hid_markers = peer->hides_markers; /* so a new store would have gone unnoticed */
     const bool has_new_store =
         marker != NULL &&
-        ((peer->instance != 0 && peer->instance != marker->instance) ||
+        (hid_markers || (peer->instance != 0 && peer->instance != marker->instance) ||
          (peer->marker.origin != ORIGIN_NONE && peer->marker.origin != marker->origin));
     const bool has_data = peer_is_in_a_ring(peer) || peer->holds.count > 0;
     const bool was_paired = peer->marker.instance != 0;
@@ -260,11 +227,7 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
         schedule_save(&transfers->schedule);
     }
     peer->instance = marker != NULL ? marker->instance : has_restarted ? 0 : peer->instance;
-    peer->marker = marker != NULL ? *marker : (struct marker){0};
-    peer->extent = marker != NULL ? marker_extent(marker) : peer->extent;
-    peer->is_stalled = record_has_stalled_store(member->record);
-    classify(transfers, peer);
-    peer->had_store |= marker != NULL;
+    take_marker(transfers, peer, member, marker);
     peer->generation = member->generation;
     peer->state = member->ring_state;
     peer->has_chosen_tokens = has_chosen_tokens(member);
@@ -277,7 +240,7 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     if (was_refilling && peer_is_readable(peer)) {
         debts_owe_all(transfers, peer); /* it has rejected the writes during its refill */
     }
-    if ((peer->marker.disk != 0 || peer->is_foreign) &&
+    if ((peer->marker.disk != 0 || peer->is_foreign || peer->hides_markers != hid_markers) &&
         (was_readable != peer_is_readable(peer) || was_void != peer_is_void(peer))) {
         schedule_add(&transfers->schedule, CHORE_REPLAN);
     }
@@ -287,32 +250,6 @@ static bool is_expected_in_ring(const struct henge_transfers *transfers,
                                 const struct henge_member *member) {
     return member->status <= HENGE_SUSPECT && member->weight > 0 && member->vnodes > 0 &&
            (transfers->role[0] == '\0' || strcmp(member->role, transfers->role) == 0);
-}
-
-/* Reads a member's markers. Returns false if they are unlisted, and those of its current record
- * have not been received. Earlier ones then stand in for them, but never claim a handoff. */
-static bool read_markers(const struct henge_transfers *transfers, const struct henge_member *member,
-                         struct markers *markers_out) {
-    const struct record *record = member->record;
-    if (markers_read(member, transfers->link->role_id, markers_out) ||
-        henge_member_metadata_get(member, STORE_ARRIVED_KEY) == NULL) {
-        return true;
-    }
-    if (member->is_self) {
-        markers_read_unlisted(&transfers->unlisted, transfers->link->role_id, markers_out);
-        return true;
-    }
-    const struct store_peer *peer = peer_table_find(&transfers->peers, record->name_hash);
-    if (peer == NULL || peer->requested == NULL ||
-        peer->requested->generation != member->generation) {
-        return false;
-    }
-    const bool is_current = peer->requested->payload_version >= record->payload_version;
-    *markers_out = peer->requested->markers;
-    for (uint32_t i = 0; !is_current && i < markers_out->count; i++) {
-        markers_out->all[i].is_clear = false;
-    }
-    return is_current;
 }
 
 enum henge_status roster_check_no_store(const struct henge_transfers *transfers) {
@@ -326,11 +263,11 @@ enum henge_status roster_check_no_store(const struct henge_transfers *transfers)
         if (member.is_self || member.status == HENGE_LEFT) {
             continue;
         }
-        const bool is_current = read_markers(transfers, &member, &markers);
+        markers_read(&member, transfers->link->role_id, &markers);
         const struct marker *marker = markers_find(&markers, transfers->link->name_id);
         if (marker != NULL && marker->origin != ORIGIN_NONE) {
             status = HENGE_REFUSED;
-        } else if (!is_current) {
+        } else if (record_lacks_markers(member.record)) {
             status = HENGE_BUSY;
         }
     }
@@ -366,7 +303,7 @@ static bool take_members(struct henge_transfers *transfers, const struct henge_v
             peer->scan = transfers->roster.scans;
             continue;
         }
-        const bool is_current = read_markers(transfers, &member, &markers);
+        markers_read(&member, transfers->link->role_id, &markers);
         const struct marker *marker = markers_find(&markers, transfers->link->name_id);
         const bool has_store = henge_member_metadata_get(&member, STORE_ARRIVED_KEY) != NULL;
         if (peer == NULL && (!has_store || member.status > HENGE_SUSPECT)) {
@@ -380,9 +317,6 @@ static bool take_members(struct henge_transfers *transfers, const struct henge_v
         if (member.status <= HENGE_SUSPECT || member.generation >= peer->generation) {
             take_member(transfers, peer, &member, marker);
             peer->has_other_names = marker == NULL && markers.count > 0;
-            peer->lacks_markers = !is_current && peer->is_up;
-            peer->had_store |= peer->lacks_markers;
-            peer->request_ns = peer->request_wait_ns = 0;
         }
     }
     transfers->roster.is_ring_pending = henge_view_is_ring_pending(view);
@@ -411,7 +345,7 @@ static void evaluate_peer(struct henge_transfers *transfers, struct store_peer *
         transfers->roster.foreign_origin = peer->marker.origin;
     }
     const bool has_arrived = peer->marker.digest == peer_digest(peer) && !peer->is_foreign;
-    peer->is_behind = !peer->is_up || !has_arrived || peer->lacks_markers;
+    peer->is_behind = !peer->is_up || !has_arrived;
 }
 
 /* Returns whether there is a reason to remember the peer. */

@@ -238,7 +238,8 @@ struct saving {
 struct reports {
     enum henge_ring_state ring_state; /* to which state_ns applies */
     /* When each is logged next. */
-    uint64_t state_ns, blocked_ns, surplus_ns, minority_ns, checking_ns, unsettled_ns, names_ns;
+    uint64_t state_ns, blocked_ns, surplus_ns, minority_ns, checking_ns, unsettled_ns;
+    uint64_t names_ns, hidden_ns;
     uint64_t unserved_ns; /* since when handoffs of incomplete ranges have been due; 0: none is */
     /* What has been reported to the node. */
     char stalled_owners[HENGE_NAME_BYTES + 24];
@@ -289,10 +290,9 @@ struct henge_transfers {
     bool has_quorum_writes, maintains_arrived;
     bool is_open; /* henge_transfers_create has succeeded */
 
-    uint64_t now_ns;                /* progress.c: of the last poll */
-    struct store_unlisted unlisted; /* progress.c: this node's markers, as of the last STORE_TAKE */
-    struct store_notes outgoing;    /* outgoing.c fills it, and the node empties it */
-    uint64_t clock;                 /* see clock_advance */
+    uint64_t now_ns;             /* progress.c: of the last poll */
+    struct store_notes outgoing; /* outgoing.c fills it, and the node empties it */
+    uint64_t clock;              /* see clock_advance */
 
     struct schedule schedule;
     struct holdings holdings;

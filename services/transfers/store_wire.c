@@ -28,15 +28,8 @@ void store_header_put(struct bytes_writer *writer, const struct store_header *he
 }
 
 void store_entry_put(struct bytes_writer *writer, uint8_t kind, const struct store_entry *entry) {
-    if (kind == STORE_MARKERS) {
-        bytes_put_u32(writer, entry->marker.name_id);
-        bytes_put_u32(writer, entry->marker.instance);
-        bytes_put_u32(writer, entry->marker.digest);
-        bytes_put_u32(writer, entry->marker.is_clear);
-    } else {
-        bytes_put_u64(writer, entry->words[0]);
-        bytes_put_u64(writer, entry->words[1]);
-    }
+    bytes_put_u64(writer, entry->words[0]);
+    bytes_put_u64(writer, entry->words[1]);
     if (kind == STORE_ANSWER) {
         bytes_put_u8(writer, entry->flags);
         bytes_put_u8(writer, entry->holders_count);
@@ -48,15 +41,8 @@ void store_entry_put(struct bytes_writer *writer, uint8_t kind, const struct sto
 }
 
 bool store_entry_get(struct bytes_reader *reader, uint8_t kind, struct store_entry *entry_out) {
-    if (kind == STORE_MARKERS) {
-        entry_out->marker.name_id = bytes_get_u32(reader);
-        entry_out->marker.instance = bytes_get_u32(reader);
-        entry_out->marker.digest = bytes_get_u32(reader);
-        entry_out->marker.is_clear = bytes_get_u32(reader);
-    } else {
-        entry_out->words[0] = bytes_get_u64(reader);
-        entry_out->words[1] = bytes_get_u64(reader);
-    }
+    entry_out->words[0] = bytes_get_u64(reader);
+    entry_out->words[1] = bytes_get_u64(reader);
     entry_out->flags = kind == STORE_ANSWER ? bytes_get_u8(reader) : 0;
     entry_out->holders_count = kind == STORE_ANSWER ? bytes_get_u8(reader) : 0;
     if (entry_out->holders_count > ANSWER_HOLDERS_MAX) {
@@ -86,6 +72,11 @@ struct disk_record store_testimony_record(const struct store_header *header,
     return entries.failed ? (struct disk_record){} : record;
 }
 
+static bool is_known_kind(uint8_t kind) {
+    return (kind >= STORE_OFFER && kind <= STORE_OUT) ||
+           (kind >= STORE_CHECK && kind <= STORE_GIVE_UP);
+}
+
 bool store_message_check(struct bytes_reader *reader, struct store_header *header_out) {
     header_out->to = bytes_get_u32(reader);
     header_out->from = bytes_get_u32(reader);
@@ -95,8 +86,7 @@ bool store_message_check(struct bytes_reader *reader, struct store_header *heade
     header_out->count = bytes_get_u16(reader);
     struct bytes_reader entries = *reader;
     struct store_entry entry;
-    bool is_valid =
-        !reader->failed && header_out->kind >= STORE_OFFER && header_out->kind <= STORE_GIVE_UP;
+    bool is_valid = !reader->failed && is_known_kind(header_out->kind);
     for (uint32_t i = 0; is_valid && i < header_out->count; i++) {
         is_valid = store_entry_get(&entries, header_out->kind, &entry);
     }

@@ -11,7 +11,6 @@
  *     u64  second word
  *     u16  entries; each starts with u64 first hash, u64 last hash (kinds 1 to 4, and 10)
  *          or u64 name hash, u64 generation (kinds 5 and 6)
- *          or u32 name, u32 instance, u32 digest, u32 clear (kind 8)
  *          or u64 disk, u64 generation in which it was last trusted (kind 9)
  *          or u64 name hash, u64 disk (kinds 11 to 14)
  *
@@ -24,10 +23,7 @@
  *     5 MISSING  The sender is waiting for these members; sent every second to a random store. A
  *                drained member names itself to confirm that its handoff is known.
  *     6 OUT      The reply: these members were evicted or have handed off.
- *     7 GET_MARKERS  Requests a node's unlisted markers for a role. The receiver's instance is 0,
- *                and the only entry is zero.
- *     8 MARKERS  The reply, from a store of that role. After the entries comes the u64 origin of
- *                each.
+ *     7, 8       Reserved, and dropped. Releases before 0.9.0 send them.
  *
  * The remaining kinds pass only between stores with has_quorum_writes (disk.h).
  *
@@ -55,9 +51,7 @@ enum store_message_kind {
     STORE_ANSWER,
     STORE_MISSING, /* I am waiting for these members; have they been evicted? */
     STORE_OUT,     /* these members have been evicted or have handed off */
-    STORE_GET_MARKERS,
-    STORE_MARKERS,
-    STORE_CHECK,
+    STORE_CHECK = 9,
     STORE_TESTIMONY,
     STORE_REFILLED,
     STORE_FATE,
@@ -109,13 +103,6 @@ struct store_header {
             uint64_t round;
         } answer;
         struct {
-            uint64_t role_id;
-        } get_markers;
-        struct {
-            uint64_t payload_version; /* of the sender's record */
-            uint64_t total;           /* how many markers it has */
-        } markers;
-        struct {
             uint64_t lapses_from; /* the hash from which to list them */
             uint64_t round;
         } check;
@@ -144,9 +131,6 @@ struct store_entry {
         struct {
             uint64_t id, generation;
         } member; /* MISSING, OUT */
-        struct {
-            uint32_t name_id, instance, digest, is_clear;
-        } marker; /* MARKERS */
         struct {
             uint64_t disk, trusted_generation;
         } check; /* CHECK */

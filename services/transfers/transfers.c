@@ -76,7 +76,9 @@ static bool has_rings(const struct henge_transfers *transfers) {
 
 static enum henge_status attach(struct henge_transfers *transfers,
                                 const struct henge_transfers_options *options) {
+    struct henge_condition_state refusal = {};
     struct store_call call = {.operation = STORE_ATTACH,
+                              .refusal = &refusal,
                               .replicas = transfers->replicas,
                               .role = transfers->role,
                               .name = options->name,
@@ -86,6 +88,9 @@ static enum henge_status attach(struct henge_transfers *transfers,
                               .awaits_data = transfers->env->config->ring_await_data != 0};
     const enum henge_status status = store_call(transfers, &call);
     transfers->link = call.link;
+    if (refusal.cause[0] != '\0') {
+        directory_refuse(transfers, &refusal);
+    }
     if (status == HENGE_OK && call.link->has_name_clash) {
         log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: two transfers are both named '%s', so every member must create them in the "

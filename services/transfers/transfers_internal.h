@@ -257,9 +257,6 @@ void roster_take_out(struct henge_transfers *transfers, struct store_peer *peer,
 /* The peer says that it has data in the range, or another store does. */
 bool roster_add_holds(struct henge_transfers *transfers, struct store_peer *peer,
                       struct range range);
-void roster_markers_requested(const struct henge_transfers *transfers, struct store_peer *peer);
-void roster_take_markers(struct henge_transfers *transfers, struct store_peer *peer,
-                         const struct store_header *header, struct bytes_reader *reader);
 /* This store is about to announce the digest, or has announced the marker. */
 void roster_own_digest(struct henge_transfers *transfers, uint32_t digest);
 void roster_own_marker(struct henge_transfers *transfers, const struct marker *marker);
@@ -416,7 +413,7 @@ void directory_init(struct henge_transfers *transfers);
 /* Fails with HENGE_INVALID, HENGE_CONFLICT or HENGE_SYSTEM, and reports the reason. */
 enum henge_status directory_claim(struct henge_transfers *transfers,
                                   const struct henge_transfers_options *options);
-/* Logs why the store cannot use data_dir, and raises transfers_refused. */
+/* Logs why the store cannot be created, and raises transfers_refused. */
 void directory_refuse(struct henge_transfers *transfers, struct henge_condition_state *refusal);
 void directory_release(struct henge_transfers *transfers);
 
@@ -456,7 +453,6 @@ void report_step(struct henge_transfers *transfers);
 /* own_marker.c */
 struct outlook {
     bool is_waiting; /* for any member: see is_waited_for */
-    bool is_moving;  /* the same, but not merely for a member's unlisted markers */
     bool is_in_debt; /* to a member of the next ring that can send receipts */
     bool is_steady;  /* the current and the next ring place every range alike */
     bool has_next;   /* the next ring has an owner */

@@ -302,7 +302,14 @@ class Node(Lookups):
         The keys "role", "region" and "zone" set those fields of the member.
         """
         value = None if value is None else _c_string(str(value))
-        _check(f"change the metadata key {key!r}", self._call(_henge.henge_node_set_metadata, _c_string(key), value))
+        action = f"change the metadata key {key!r}"
+        status = self._call(_henge.henge_node_set_metadata, _c_string(key), value)
+        if status != OK:
+            reason = ctypes.create_string_buffer(REASON_BYTES)
+            self._call(_henge.henge_node_check_metadata, _c_string(key), value, reason, REASON_BYTES)
+            if reason.value:
+                raise Error(f"cannot {action}: {_text(reason.value)}")
+        _check(action, status)
 
     def set_health(self, state: str) -> None:
         """Advertises this node as "healthy", "slow" or "failing". An unhealthy member sheds keys."""

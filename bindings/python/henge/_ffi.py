@@ -86,6 +86,7 @@ _RELEASING_GIL: dict[str, tuple[Any, ...]] = {
     "henge_reader_create": (c_uint32, c_void_p, c_char_p, POINTER(c_void_p)),
     "henge_reader_destroy": (None, c_void_p),
     "henge_node_set_metadata": (c_uint32, c_void_p, c_char_p, c_char_p),
+    "henge_node_check_metadata": (c_uint32, c_void_p, c_char_p, c_char_p, c_char_p, c_size_t),
     "henge_node_set_ring_state": (c_uint32, c_void_p, c_uint32),
     "henge_condition_define": (c_uint32, c_void_p, c_char_p, c_uint32, c_bool),
     "henge_condition_raise": (c_uint32, c_void_p, c_char_p, c_char_p, c_char_p),

@@ -67,13 +67,6 @@ static int own_ring(const struct stop_survey *survey, const struct record *recor
     return ring > 0 ? ring : 0;
 }
 
-/* An unlisted store advertises only a ring for which it has all data: henge.arrived. */
-static bool has_arrived(const struct stop_survey *survey, const struct record *record, int ring) {
-    const char *arrived = record_metadata_get(record, STORE_ARRIVED_KEY);
-    const struct henge_ring *next = view_ring_at(survey->view, ring, HENGE_RING_NEXT);
-    return arrived != NULL && strtoull(arrived, NULL, 16) == henge_ring_fingerprint(next);
-}
-
 static void survey_stores(struct stop_survey *survey, const struct candidate *member) {
     const struct record *record = member->record;
     uint32_t counts[VIEW_RINGS_MAX] = {0};
@@ -91,9 +84,8 @@ static void survey_stores(struct stop_survey *survey, const struct candidate *me
             }
         }
     }
-    if (markers.count == 0 && record_metadata_get(record, STORE_ARRIVED_KEY) != NULL) {
-        const int ring = has_arrived(survey, record, 0) ? 0 : own_ring(survey, record);
-        survey->uses[ring].has_stores = true;
+    if (record_lacks_markers(record)) {
+        survey->uses[own_ring(survey, record)].has_stores = true;
     }
 }
 
@@ -201,9 +193,7 @@ static uint8_t member_completeness(const struct stop_survey *survey, uint32_t sl
     uint8_t complete = BOTH;
     record_markers(record, &markers);
     if (markers.count == 0 && survey->uses[ring].has_stores) {
-        const bool is_steady = view_ring_at(survey->view, ring, HENGE_RING_CURRENT) ==
-                               view_ring_at(survey->view, ring, HENGE_RING_NEXT);
-        return !has_arrived(survey, record, ring) ? 0 : is_steady ? BOTH : 1 << HENGE_RING_NEXT;
+        return 0;
     }
     for (uint32_t i = 0; i < markers.count; i++) {
         uint8_t found = 0;

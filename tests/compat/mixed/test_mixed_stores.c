@@ -1,6 +1,7 @@
 /* A quorum store that is partly upgraded: both releases have the same rings and the same votes. */
 #include "tests/compat/mixed/fleet.h"
 #include <criterion/criterion.h>
+#include <string.h>
 
 TestSuite(mixed_stores, .fini = fleet_end, .timeout = 240);
 
@@ -112,5 +113,29 @@ Test(mixed_stores, both_releases_pause_and_resume_the_collection_of_tombstones) 
     cr_expect_eq(restart_and_stall(1), all & ~HOST(1));
     cr_expect_eq(fleet_with_settled_range(), all);
     cr_expect_eq(restart_and_stall(4), all & ~HOST(4));
+    cr_expect_eq(fleet_with_settled_range(), all);
+}
+
+/* The older release then omits its marker, so nothing is known about its disk. */
+Test(mixed_stores, a_member_with_full_metadata_pauses_the_collection_until_it_is_upgraded) {
+    enum { FULL = 5, PAIR_BYTES = 990 };
+    static char pair[PAIR_BYTES + 1] = "a=";
+    const unsigned all = HOSTS(0, FULL);
+    form_and_upgrade(all, all & ~HOST(FULL), 6);
+    fleet_run(2 * MINUTE);
+    cr_assert_eq(fleet_with_settled_range(), all);
+    memset(pair + 2, 'x', PAIR_BYTES - 2);
+    fleet_set("meta", pair);
+    fleet_crash(HOST(FULL));
+    fleet_start(HOST(FULL), 0);
+    fleet_run(3 * MINUTE);
+    cr_expect_eq(fleet_with_settled_range(), 0);
+    expect_one_ring(all, all);
+
+    pair[3] = '\0';
+    fleet_upgrade(HOST(FULL));
+    fleet_crash(HOST(FULL));
+    fleet_start(HOST(FULL), 0);
+    fleet_run(3 * MINUTE);
     cr_expect_eq(fleet_with_settled_range(), all);
 }

@@ -268,6 +268,12 @@ enum henge_status henge_node_set_metadata(struct henge_node *node, const char *k
     return (enum henge_status)atomic_load(&fake.set_status);
 }
 
+enum henge_status henge_node_check_metadata(struct henge_node *, const char *, const char *,
+                                            char *reason, size_t reason_bytes) {
+    (void)snprintf(reason, reason_bytes, "the reason of the library");
+    return (enum henge_status)atomic_load(&fake.set_status);
+}
+
 enum henge_status henge_node_maintain(struct henge_node *node) {
     (void)node;
     atomic_fetch_add(&fake.upkeeps, 1);

@@ -136,7 +136,7 @@ Test(worker, errors_of_the_library_are_explained) {
     cr_expect_str_eq(json_string_value(detail), "a:1 does not answer: is it up?");
     json_decref(reply);
     expect_call(worker, "{\"verb\":\"set-meta\",\"pairs\":{\"a\":\"1\"}}",
-                "set-meta a: 2 bytes do not fit");
+                "set-meta a: the reason of the library");
     fake.join_status = HENGE_INVALID;
     expect_call(worker, "{\"verb\":\"join\",\"addresses\":[\"a:x\"]}", "must be HOST:PORT");
     fake.set_status = HENGE_NOT_FOUND;
@@ -144,7 +144,8 @@ Test(worker, errors_of_the_library_are_explained) {
     expect_call(worker, "{\"verb\":\"evict\",\"name\":\"n2\"}", "no member is named \"n2\"");
     expect_call(worker, "{\"verb\":\"evict\",\"name\":\"n1\"}", "use 'henge leave'");
     fake.set_status = HENGE_INVALID;
-    expect_call(worker, "{\"verb\":\"set-meta\",\"pairs\":{\"zone\":\"b\\n\"}}", "\"zone=b\n\"");
+    expect_call(worker, "{\"verb\":\"set-meta\",\"pairs\":{\"zone\":\"b\\n\"}}",
+                "set-meta zone: the");
     fake.set_status = HENGE_CONFLICT;
     expect_call(worker, "{\"verb\":\"drain\"}", "restart it with a different --name");
     (void)worker_stop(worker);

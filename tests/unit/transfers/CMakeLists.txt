@@ -21,7 +21,7 @@ henge_unit_test(test_state_file TIER ci
 target_compile_definitions(test_state_file
     PRIVATE STATE_VECTORS="${PROJECT_SOURCE_DIR}/tests/vectors/state_file")
 set(quorum_sources test_creation.c test_departures.c test_directories.c test_usable_copies.c
-    test_cost.c test_alarms.c test_takeover.c test_data_version.c
+    test_cost.c test_metadata.c test_alarms.c test_takeover.c test_data_version.c
     test_old_disks.c test_quorum_writes.c test_retirement.c test_tidiness.c test_votes.c stores.c
     ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
 henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transfers simulation)

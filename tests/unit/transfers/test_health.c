@@ -132,6 +132,7 @@ Test(marker, shortest_and_longest_markers_are_read) {
     struct marker longest;
     memset(&longest, UINT8_MAX, sizeof(longest));
     longest.is_clear = longest.is_covered = longest.is_restored = longest.is_tidy = true;
+    longest.is_newcomer = true;
     longest.replicas = 8;
     longest.percent = 100;
     longest.standing = STANDING_TRUSTED;
@@ -144,6 +145,7 @@ Test(marker, shortest_and_longest_markers_are_read) {
     cr_expect(marker_read("0 0 1 0000abcd 0 9 64", &read) && read.replicas == 0);
     cr_expect_not(marker_read("0 0 1 0000abcd", &read));
     marker_write(&longest, text);
+    cr_expect_eq(strlen(text), STORE_MARKER_BYTES - 1, "this much is reserved");
     cr_assert(marker_read(text, &read));
     cr_expect(read.replicas == 8 && read.percent == 100 && read.blocker == UINT32_MAX);
     cr_expect_eq(read.origin, UINT64_MAX);
