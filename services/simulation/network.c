@@ -150,6 +150,18 @@ static bool chance(struct simnet *network, uint32_t percent) {
     return percent > 0 && random_below(&network->random, 100) < percent;
 }
 
+/* Queues bytes at both hosts, and returns when the last one has passed. */
+static uint64_t transmit(struct host *from, struct host *to, size_t size, uint64_t bytes_per_s) {
+    const uint64_t now_ns = from->network->now_ns;
+    if (bytes_per_s == 0 || from == to) {
+        return now_ns;
+    }
+    const uint64_t duration_ns = size * NS_PER_S / bytes_per_s;
+    from->sending_until_ns = time_later(from->sending_until_ns, now_ns) + duration_ns;
+    to->receiving_until_ns = time_later(to->receiving_until_ns, now_ns) + duration_ns;
+    return time_later(from->sending_until_ns, to->receiving_until_ns);
+}
+
 static void report_input(const struct simnet *network, uint32_t host, uint64_t at_ns) {
     if (network->options.on_input != NULL) {
         network->options.on_input(network->options.context, host, at_ns);
@@ -266,6 +278,12 @@ void simnet_inject(struct simnet *network, uint32_t from, uint32_t to, const voi
     deliver(&network->hosts[to], from, bytes, count, network->now_ns);
 }
 
+static bool is_congested(const struct host *from, const struct host *to,
+                         const struct simnet_link *link) {
+    return link->queue_ns > 0 && time_later(from->sending_until_ns, to->receiving_until_ns) >
+                                     from->network->now_ns + link->queue_ns;
+}
+
 static int datagram_send(void *context, int endpoint, const struct henge_address *to,
                          const void *bytes, size_t count) {
     struct host *host = context;
@@ -278,11 +296,15 @@ static int datagram_send(void *context, int endpoint, const struct henge_address
     }
     const struct simnet_link link = link_between(network, host->index, peer->index);
     if ((link.faults & (SIMNET_DOWN | SIMNET_DROPS_DATAGRAMS | SIMNET_SENDER_CRASHED)) != 0 ||
-        chance(network, link.loss_percent)) {
+        chance(network, link.loss_percent) || is_congested(host, peer, &link)) {
         return 0;
     }
     if (peer->is_listening) {
-        deliver(peer, host->index, bytes, count, network->now_ns + link.datagram_delay_ns);
+        const uint64_t sent_ns =
+            transmit(host, peer, count, link.queue_ns > 0 ? link.bytes_per_s : 0);
+        const bool is_held = link.gossip_delay_ns > 0 && network->options.is_gossip(bytes, count);
+        deliver(peer, host->index, bytes, count,
+                sent_ns + link.datagram_delay_ns + (is_held ? link.gossip_delay_ns : 0));
     } else if (network->options.reports_closed_ports) {
         deliver(host, peer->index, NULL, 0, network->now_ns + 2 * link.datagram_delay_ns);
     }
@@ -456,18 +478,6 @@ static int stream_read(void *context, int stream, void *buffer, size_t capacity)
     return has_fault(network, peer->host, own->host, SIMNET_HOLDS_BYTES)
                ? -EAGAIN
                : read_input(network, stream, buffer, capacity);
-}
-
-/* Queues bytes at both hosts, and returns when the last one has passed. */
-static uint64_t transmit(struct host *from, struct host *to, size_t size, uint64_t bytes_per_s) {
-    const uint64_t now_ns = from->network->now_ns;
-    if (bytes_per_s == 0 || from == to) {
-        return now_ns;
-    }
-    const uint64_t duration_ns = size * NS_PER_S / bytes_per_s;
-    from->sending_until_ns = time_later(from->sending_until_ns, now_ns) + duration_ns;
-    to->receiving_until_ns = time_later(to->receiving_until_ns, now_ns) + duration_ns;
-    return time_later(from->sending_until_ns, to->receiving_until_ns);
 }
 
 static int stream_write(void *context, int stream, const void *bytes, size_t count) {

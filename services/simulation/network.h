@@ -40,8 +40,12 @@ struct simnet_link {
     uint32_t stall_percent; /* of the writes to an idle stream are delayed by up to seconds */
     uint64_t datagram_delay_ns, stream_delay_ns;
     /* All streams of a host share one queue for sending and one for receiving, which these bytes
-     * pass at this rate. Datagrams bypass the queues, as under fair queuing. 0: unlimited. */
+     * pass at this rate. 0: unlimited. */
     uint64_t bytes_per_s;
+    /* Datagrams wait in those queues too, and are dropped if that would take longer than this.
+     * 0: they bypass the queues, as under fair queuing. */
+    uint64_t queue_ns;
+    uint64_t gossip_delay_ns; /* is added for the datagrams that options.is_gossip selects */
 };
 
 struct simnet_options {
@@ -57,6 +61,7 @@ struct simnet_options {
      * adapters then report which streams are ready, so every change of a link needs
      * simnet_links_changed. */
     void (*on_input)(void *context, uint32_t host, uint64_t at_ns);
+    bool (*is_gossip)(const void *datagram, size_t bytes); /* needed for gossip_delay_ns */
     bool reports_closed_ports; /* to the sender of a datagram, as ICMP does */
 };
 

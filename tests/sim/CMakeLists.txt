@@ -91,7 +91,8 @@ henge_sim_test(sim_quorum_histories TIER ci SANITIZED long
 foreach(name restart-in-outage replaced-long-ago many-replacements evicted-disk two-evicted
         cold-eviction empty-group unanswered superseded lost-in-drain too-many-depart hung-disk
         cancelled-drain grown-minority dead-joiner retired-voter rolled-back renamed-disk
-        misplaced-data)
+        misplaced-data unmounted two-empty copied-settings early-clock restored-database
+        hung-minority paused thin-links slow-gossip)
     henge_sim_test(sim_quorum_${name} TIER ci SANITIZED long
         PROGRAM henge_sim ARGUMENTS --history --store --quorum all --scenario ${name} --seeds 2)
 endforeach()

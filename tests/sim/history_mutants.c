@@ -26,6 +26,10 @@ static const struct search {
     SEARCH(RENAMED_DISK_ACCEPTED, "renamed-disk", 1U << FINDING_KEY_REVIVED),
     SEARCH(PROVISIONAL_RANGE_KEPT, "cancelled-drain", WRONG_DATA | 1U << FINDING_KEY_REVIVED),
     SEARCH(SETTLED_IGNORES_HOLDERS, "undone-join", 1U << FINDING_KEY_REVIVED),
+    SEARCH(EMPTY_DISK_SUPERSEDES, "two-empty", WRONG_DATA | 1U << FINDING_KEY_REVIVED),
+    SEARCH(DATA_VERSION_IGNORED, "restored-database", WRONG_DATA | 1U << FINDING_KEY_REVIVED),
+    SEARCH(BARE_DISK_ACCEPTED, "restored-database", WRONG_DATA | 1U << FINDING_KEY_REVIVED),
+    SEARCH(ALARMS_AWAIT_POLL, "hung-minority", WRONG_DATA | 1U << FINDING_KEY_REVIVED),
     SEARCH(RETIRED_MEMBER_VOTES, "dead-joiner", 1U << FINDING_QUORUM_LOST),
     SEARCH(RETIRED_MEMBER_VOTES, "retired-voter", 1U << FINDING_QUORUM_LOST),
 };
@@ -58,10 +62,13 @@ static bool is_caught(const struct search *search) {
     return false;
 }
 
-int main(void) {
+/* An argument selects the searches for one mutant. */
+int main(int argc, char **argv) {
     bool has_passed = true;
     for (size_t i = 0; i < sizeof(searches) / sizeof(searches[0]); i++) {
-        has_passed &= is_caught(&searches[i]);
+        if (argc < 2 || strcmp(argv[1], searches[i].name) == 0) {
+            has_passed &= is_caught(&searches[i]);
+        }
     }
     return has_passed ? 0 : 1;
 }

@@ -26,8 +26,8 @@ foreach(who all some)
     henge_sim_test(data_oracle_quorum_${who} TIER ci SANITIZED long
         PROGRAM data_oracle ARGUMENTS --quorum ${who} --seeds ${seeds})
 endforeach()
-henge_sim_test(data_oracle_quorum_long_keep TIER ci SANITIZED long
-    PROGRAM data_oracle ARGUMENTS --quorum all --long-keep --seeds ${seeds})
+henge_sim_test(data_oracle_quorum_tuned TIER ci SANITIZED long
+    PROGRAM data_oracle ARGUMENTS --quorum all --tuned --seeds ${seeds})
 
 # Without a mutant, every directed scenario of these files must pass.
 function(data_oracle_directs)

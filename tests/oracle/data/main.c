@@ -30,7 +30,7 @@ static const char usage[] =
     "  --quorum WHO   like --policy storage, with quorum reads, deletes and lost disks; all, some or\n"
     "                 none of the members declare their quorum to the transfers\n"
     "  --careless     with --quorum: only write to quorums, and break the manual's other rules\n"
-    "  --long-keep    with --quorum: a keep_ms of 15 s, so stores omit marker updates as by default\n"
+    "  --tuned        with --quorum: draw keep_ms, settle_ms and fetches_max instead of the defaults\n"
     "  --only NAME    inject only this fault, such as faults_crash; may be repeated\n"
     "  --seed N       the first seed (1); without --seeds, run only this one, in this process\n"
     "  --seeds COUNT  how many seeds to run, each in a child process (100)\n"
@@ -94,7 +94,7 @@ static const struct option common_options[] = {
     {"mutant", required_argument, NULL, 'm'}, {"directed", required_argument, NULL, 'e'},
     {"only", required_argument, NULL, 'o'},   {"policy", required_argument, NULL, 'y'},
     {"quorum", required_argument, NULL, 'q'}, {"careless", no_argument, NULL, 'c'},
-    {"long-keep", no_argument, NULL, 'K'}};
+    {"tuned", no_argument, NULL, 'K'}};
 
 enum {
     COMMON_OPTIONS = sizeof(common_options) / sizeof(common_options[0]),
@@ -147,8 +147,8 @@ static bool parse_gossip_option(int option, struct text *mode) {
         return world.parameters.is_careless = true;
     }
     if (option == 'K') {
-        text_append(mode, " --long-keep");
-        return world.parameters.keeps_long = true;
+        text_append(mode, " --tuned");
+        return world.parameters.is_tuned = true;
     }
     text_append(mode, " --%s %s", option == 'y' ? "policy" : "quorum", optarg);
     return (option == 'y' ? scenario_set_policy : scenario_set_declarers)(optarg);
@@ -200,7 +200,7 @@ static bool parse_options(int argc, char **argv, struct options *options) {
         !world.parameters.has_storage_policy || (options->run == scenario_run && !is_directed);
     is_valid &= world.parameters.declarers != NO_QUORUM_STORE
                     ? world.parameters.has_storage_policy
-                    : !world.parameters.is_careless && !world.parameters.keeps_long;
+                    : !world.parameters.is_careless && !world.parameters.is_tuned;
     return is_valid && optind == argc &&
            (!options->needs_optional_mode || options->run != scenario_run);
 }

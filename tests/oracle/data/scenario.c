@@ -15,8 +15,7 @@
 
 enum { SETTLED_QUIET_MS = 4000, FINAL_QUIET_MS = 10000 };
 enum { STORAGE_DELAY_MS = 600000, STORAGE_TOLERANCE_MS = 20000 }; /* the policy's defaults */
-/* The shortest with which stores omit marker updates (services/transfers/tidiness.c). */
-enum { LONG_KEEP_MS = 15000 };
+enum { DEFAULT_KEEP_MS = 60000 };
 
 static const struct directed *directed;
 static bool is_directed_quorum;
@@ -82,7 +81,10 @@ static void choose_parameters(struct parameters *chosen) {
 static void follow_quorum_rules(struct parameters *chosen) {
     chosen->uses_quorums = chosen->is_fenced = true;
     chosen->has_lone_writes = chosen->is_naive = false;
-    chosen->keep_ms = chosen->keeps_long ? LONG_KEEP_MS : chosen->keep_ms;
+    if (!chosen->is_tuned) {
+        chosen->keep_ms = chosen->settle_ms = 0;
+        chosen->fetches_max = FETCHES_MAX;
+    }
     if (!chosen->is_careless) {
         chosen->replicas = 3;
         chosen->stores = between(3, 8); /* replacements need names */
@@ -90,6 +92,7 @@ static void follow_quorum_rules(struct parameters *chosen) {
         chosen->data_dir_percent = 100;
         chosen->wipe_percent = 0;
         chosen->clients = 0;
+        chosen->opens_early = chosen->declarers == DECLARERS_ALL && chance(50);
         /* A minority notices a partition before it is removed. */
         chosen->removal_delay_ms = between(15000, 25000);
         chosen->tolerance_ms = between(0, 5000);
@@ -184,15 +187,15 @@ static void tally_dead_owners(void) {
 }
 
 /* Tombstones are collected during a fault only if it lasts longer than keep_ms. */
-static void outlast_long_keep(uint32_t percent) {
-    if (world.parameters.keeps_long && chance(percent)) {
-        world_run(between(LONG_KEEP_MS, 2 * LONG_KEEP_MS));
+static void outlast_keep(uint32_t percent) {
+    if (world.parameters.keep_ms == 0 && chance(percent)) {
+        world_run(between(DEFAULT_KEEP_MS, DEFAULT_KEEP_MS + 15000));
     }
 }
 
 static bool run_round(uint32_t kinds, uint64_t quiet_ms) {
     static const uint32_t longest_gap_ms[] = {300, 3000, 8000, 15000};
-    outlast_long_keep(100);
+    outlast_keep(100);
     settle();
     if (!survives_one_death()) {
         return false;
@@ -207,7 +210,7 @@ static bool run_round(uint32_t kinds, uint64_t quiet_ms) {
             faults_inject(disk_faults, disk_kinds);
         }
         world_run(between(0, longest_gap_ms[between(0, 3)]));
-        outlast_long_keep(30);
+        outlast_keep(15);
     }
     world_run(between(0, 15000));
     tally_dead_owners();

@@ -64,7 +64,7 @@ struct parameters {
     bool is_naive;        /* the application ignores sources_down */
     enum declarers declarers;
     bool is_careless; /* a quorum store has the settings and the operator of any other */
-    bool keeps_long;  /* its keep_ms is long enough for stores to omit marker updates */
+    bool is_tuned;    /* it draws the options of its transfers, like any other store */
 };
 
 enum member_state {

@@ -16,9 +16,16 @@ static struct simnet_link link_between(void *context, uint32_t from, uint32_t to
     return from == 0 ? from_0 : from_others;
 }
 
+static bool is_gossip(const void *datagram, size_t bytes) {
+    (void)datagram;
+    return bytes == 2;
+}
+
 static void create(void) {
-    network = simnet_create(&(struct simnet_options){
-        .hosts = HOSTS, .window_bytes = WINDOW_BYTES, .link = link_between});
+    network = simnet_create(&(struct simnet_options){.hosts = HOSTS,
+                                                     .window_bytes = WINDOW_BYTES,
+                                                     .link = link_between,
+                                                     .is_gossip = is_gossip});
     for (uint32_t i = 0; i < HOSTS; i++) {
         struct henge_address address = simnet_address(i), bound;
         hosts[i] = simnet_adapter(network, i);
@@ -146,4 +153,25 @@ Test(network, a_senders_streams_share_its_bandwidth) {
 
 Test(network, a_receivers_streams_share_its_bandwidth) {
     expect_shared_bandwidth(false);
+}
+
+Test(network, datagrams_wait_behind_streams_on_a_thin_link_until_its_queue_is_full) {
+    from_0 = (struct simnet_link){.bytes_per_s = 1000, .queue_ns = NS_PER_S};
+    cr_assert_eq(client_write(connect_to(0, 1), 900), 900);
+    send_datagram(0, 2, 200);
+    send_datagram(0, 2, 1);
+    simnet_set_time(network, 1099 * NS_PER_MS);
+    cr_assert_eq(receive_datagram(2), -EAGAIN);
+    simnet_set_time(network, 2 * NS_PER_S);
+    cr_assert_eq(receive_datagram(2), 200);
+    cr_assert_eq(receive_datagram(2), -EAGAIN);
+}
+
+Test(network, other_datagrams_overtake_delayed_gossip) {
+    from_0.gossip_delay_ns = NS_PER_S;
+    send_datagram(0, 1, 2);
+    cr_assert(datagram_passes(0, 1));
+    cr_assert_eq(receive_datagram(1), -EAGAIN);
+    simnet_set_time(network, NS_PER_S);
+    cr_assert_eq(receive_datagram(1), 2);
 }

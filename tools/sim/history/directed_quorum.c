@@ -4,8 +4,10 @@
 #include "tools/sim/history/store/departures.h"
 #include "tools/sim/history/store/empty_servers.h"
 #include "tools/sim/history/store/former_members.h"
+#include "tools/sim/history/store/mounts.h"
 #include "tools/sim/history/store/outages.h"
 #include "tools/sim/history/store/repairs.h"
+#include "tools/sim/history/store/stalls.h"
 #include "tools/sim/history/store/wrong_disks.h"
 
 static void replaced_long_ago(struct cluster *cluster) {
@@ -56,4 +58,13 @@ const struct script directed_quorum_scripts[] = {
     {"dead-joiner", STORE_SHAPE(3), outage_lose_joiner},
     {"retired-voter", STORE_SHAPE(4), outage_outlast_retired},
     {"cold-eviction", STORE_SHAPE(3), outage_evict_in_cold_start},
+    {"unmounted", STORE_SHAPE(4), outage_boot_unmounted},
+    {"two-empty", STORE_SHAPE(3), outage_empty_two},
+    {"copied-settings", STORE_SHAPE(3), outage_copy_settings},
+    {"early-clock", STORE_SHAPE(3), outage_replace_in_the_past},
+    {"restored-database", STORE_SHAPE(3), outage_restore_database},
+    {"hung-minority", STORE_SHAPE(5), outage_hang_minority},
+    {"paused", STORE_SHAPE(3), outage_pause},
+    {"thin-links", STORE_SHAPE(5), outage_on_thin_links},
+    {"slow-gossip", STORE_SHAPE(5), outage_with_slow_gossip},
     {0}};

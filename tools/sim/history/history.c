@@ -93,7 +93,7 @@ static struct cluster_shape shape_of(const struct history_options *options,
                                      : (options->has_store ? random_store_shape : random_shape)(
                                            options->seed, options->members, duration_ns_out);
     shape.declarers = options->declarers;
-    *duration_ns_out *= options->declarers != NO_QUORUM_STORE ? 2 : 1;
+    *duration_ns_out *= options->declarers != NO_QUORUM_STORE ? 3 : 1; /* outages are long */
     return shape;
 }
 

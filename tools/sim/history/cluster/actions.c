@@ -102,7 +102,9 @@ static const char *backup_of(const struct server *server, char path_out[BACKUP_P
 void act_back_up(struct cluster *cluster, struct server *server) {
     char path[BACKUP_PATH_BYTES];
     cluster_note(cluster, "  back up %s", server->machine.name);
-    machine_save(&server->machine);
+    if (server->machine.node != NULL) {
+        machine_save(&server->machine);
+    }
     directory_copy(server->machine.data_dir, backup_of(server, path));
     server->has_backup = true;
 }
@@ -286,7 +288,18 @@ void act_reconnect(struct cluster *cluster) {
 
 void act_set_loss(struct cluster *cluster, uint32_t percent) {
     cluster_note(cluster, "the network loses %u%% of all datagrams", percent);
-    fleet_set_loss(&cluster->fleet, percent);
+    cluster->fleet.links.loss_percent = percent;
+}
+
+void act_set_bandwidth(struct cluster *cluster, uint32_t bytes_per_s) {
+    cluster_note(cluster, bytes_per_s > 0 ? "each link carries %u B/s" : "the links are fast again",
+                 bytes_per_s);
+    cluster->fleet.links.bytes_per_s = bytes_per_s;
+}
+
+void act_delay_gossip(struct cluster *cluster, uint32_t ms) {
+    cluster_note(cluster, "the network delays gossip by %u ms", ms);
+    cluster->fleet.links.gossip_delay_ms = ms;
 }
 
 void act_evict_dead(struct cluster *cluster, struct server *server) {

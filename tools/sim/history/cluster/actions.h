@@ -47,6 +47,9 @@ void act_isolate(struct cluster *cluster, struct server *server, bool is_suspend
 /* Ends all partitions and suspensions. */
 void act_reconnect(struct cluster *cluster);
 void act_set_loss(struct cluster *cluster, uint32_t percent);
+/* See struct link_quality. 0 ends these faults too. */
+void act_set_bandwidth(struct cluster *cluster, uint32_t bytes_per_s);
+void act_delay_gossip(struct cluster *cluster, uint32_t ms);
 /* Runs `henge evict --dead --yes` there. */
 void act_evict_dead(struct cluster *cluster, struct server *server);
 

@@ -56,7 +56,6 @@ void cluster_configure(const struct cluster_shape *shape, struct henge_config *c
         set_text(config, "ring.await_data", "yes");
     }
     if (shape->declarers != NO_QUORUM_STORE) {
-        set_number(config, "ring.removal_delay_ms", QUORUM_REMOVAL_DELAY_PERIODS * period_ms);
         set_number(config, "tombstone.hours", 1);
     }
     if (shape->forgets_dead) {

@@ -21,8 +21,7 @@ enum {
     REMOVAL_DELAY_PERIODS = 100,
     DEAD_SHOWN_PERIODS = 60,
     DEAD_WARNING_PERIODS = 60,
-    FORGET_PERIODS = 200,
-    QUORUM_REMOVAL_DELAY_PERIODS = 40 /* shorter, because those histories wait for many removals */
+    FORGET_PERIODS = 200
 };
 
 enum role { ROLE_PLAIN, ROLE_DB, ROLE_WEB, ROLE_ROUTER, ROLES };

@@ -5,6 +5,8 @@
 #include "base/hash.h"
 #include "base/min_max.h"
 #include "core/threads/app_loop.h"
+#include "io/crypto/seal.h"
+#include "membership/wire/message.h"
 #include "services/simulation/network.h"
 #include "tools/sim/history/fleet/inspection.h"
 #include "tools/sim/history/fleet/member_files.h"
@@ -17,6 +19,7 @@ enum { ROUNDS_MAX = 100, STREAM_WINDOW_BYTES = 65536, POLLS_PER_VERIFICATION = 1
 #define START_NS NS_PER_S
 #define START_WALL_MS UINT64_C(1767225600000) /* 2026-01-01 */
 #define LATENCY_NS NS_PER_MS
+#define QUEUE_NS (500 * NS_PER_MS)
 #define MAINTAIN_NS NS_PER_S
 
 /* The network. */
@@ -29,10 +32,21 @@ static struct simnet_link link_between(void *context, uint32_t from, uint32_t to
     const struct fleet *fleet = context;
     const struct machine *sender = fleet->residents[from], *receiver = fleet->residents[to];
     const bool is_up = is_online(sender) && is_online(receiver) && sender->side == receiver->side;
+    const uint64_t gossip_delay_ns = fleet->links.gossip_delay_ms * NS_PER_MS;
     return (struct simnet_link){.faults = is_up ? 0 : SIMNET_DOWN,
-                                .loss_percent = fleet->loss_percent,
+                                .loss_percent = fleet->links.loss_percent,
                                 .datagram_delay_ns = LATENCY_NS,
-                                .stream_delay_ns = LATENCY_NS};
+                                .stream_delay_ns = LATENCY_NS + gossip_delay_ns,
+                                .bytes_per_s = fleet->links.bytes_per_s,
+                                .queue_ns = fleet->links.bytes_per_s > 0 ? QUEUE_NS : 0,
+                                .gossip_delay_ns = gossip_delay_ns};
+}
+
+/* The packets are not encrypted. */
+static bool is_gossip(const void *datagram, size_t bytes) {
+    const uint8_t type =
+        bytes > SEAL_HEADER_BYTES ? ((const uint8_t *)datagram)[SEAL_HEADER_BYTES] : 0;
+    return type == MESSAGE_GOSSIP || type == MESSAGE_GOSSIP_REPLY;
 }
 
 static void on_input(void *context, uint32_t host, uint64_t at_ns) {
@@ -40,10 +54,6 @@ static void on_input(void *context, uint32_t host, uint64_t at_ns) {
     if (machine != NULL) {
         machine->due_ns = min_of(machine->due_ns, at_ns);
     }
-}
-
-void fleet_set_loss(struct fleet *fleet, uint32_t percent) {
-    fleet->loss_percent = percent;
 }
 
 void machine_connect(struct fleet *fleet, struct machine *machine) {
@@ -79,7 +89,8 @@ void machine_suspend(struct machine *machine, bool is_suspended) {
 /* Time. */
 
 static uint64_t wall_ms(void *context) {
-    return START_WALL_MS + ((const struct fleet *)context)->now_ns / NS_PER_MS;
+    const struct machine *machine = context;
+    return START_WALL_MS + machine->fleet->now_ns / NS_PER_MS + (uint64_t)machine->clock_error_ms;
 }
 
 void fleet_print_time(const struct fleet *fleet, FILE *out) {
@@ -219,7 +230,7 @@ static void runtime_start(struct machine *machine, const struct henge_config *co
     struct fleet *fleet = machine->fleet;
     char reason[HENGE_REASON_BYTES] = "";
     const struct henge_transport_adapter adapter = simnet_adapter(fleet->network, machine->host);
-    const struct henge_clock clock = {sizeof(clock), fleet, wall_ms, true};
+    const struct henge_clock clock = {sizeof(clock), machine, wall_ms, true};
     const struct henge_log log = {sizeof(log), fleet,
                                   fleet->log != NULL ? HENGE_LOG_INFO : HENGE_LOG_ERROR, write_log};
     const struct henge_runtime_options options = {
@@ -264,7 +275,7 @@ void machine_save(struct machine *machine) {
     if (machine->data_dir[0] != '\0' && machine->wrong_data_dir == NULL) {
         config_of(machine, &config);
         maintain(machine);
-        member_files_save(&config, machine->node, machine->reader, wall_ms(fleet),
+        member_files_save(&config, machine->node, machine->reader, wall_ms(machine),
                           (fleet->now_ns - machine->started_ns) / NS_PER_MS);
     }
 }
@@ -303,6 +314,7 @@ void fleet_init(struct fleet *fleet, const struct henge_config *config, uint64_t
                                            .context = fleet,
                                            .link = link_between,
                                            .on_input = on_input,
+                                           .is_gossip = is_gossip,
                                            .reports_closed_ports = true};
     memset(fleet, 0, sizeof(*fleet));
     fleet->config = *config;

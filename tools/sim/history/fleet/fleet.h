@@ -24,6 +24,15 @@ struct fleet_application {
     uint64_t (*tick)(void *context);
 };
 
+/* The state of all links that are up. All zero: they are fast, and lose nothing. */
+struct link_quality {
+    uint32_t loss_percent; /* of the datagrams */
+    /* Of each machine's link, in each direction. Datagrams and streams share its queue. */
+    uint32_t bytes_per_s;
+    /* Holds up what spreads updates, but neither probes nor the messages between stores. */
+    uint32_t gossip_delay_ms;
+};
+
 struct fleet {
     struct fleet_application application; /* all zero: there is none. Set it before any start. */
     uint64_t tick_ns;
@@ -33,7 +42,7 @@ struct fleet {
     uint64_t seed, now_ns;
     uint64_t trace_hash; /* of which node ran when */
     uint64_t starts, polls;
-    uint32_t loss_percent;
+    struct link_quality links; /* may change at any time */
     uint32_t hosts_count, processes_count;
     struct machine *residents[FLEET_HOSTS_MAX];     /* by host; NULL: it was given up */
     struct machine *processes[FLEET_PROCESSES_MAX]; /* running or suspended */
@@ -45,8 +54,6 @@ void fleet_deinit(struct fleet *fleet);
 void fleet_run(struct fleet *fleet, uint64_t duration_ns);
 /* Writes the time since the start, as in "27:03:59.250". */
 void fleet_print_time(const struct fleet *fleet, FILE *out);
-/* The share of all datagrams that are lost from now on. */
-void fleet_set_loss(struct fleet *fleet, uint32_t percent);
 
 /* Gives a machine without a process an address that has never been used. */
 void machine_connect(struct fleet *fleet, struct machine *machine);

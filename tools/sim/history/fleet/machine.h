@@ -26,6 +26,7 @@ struct machine {
     uint32_t vnodes;                 /* 0: the fleet's */
     char data_dir[HENGE_PATH_BYTES]; /* "": it has none */
     const char *wrong_data_dir;      /* what its node is given instead, or NULL */
+    int64_t clock_error_ms;          /* of its wall clock; it may change at any time */
 
     /* The other fields are written only by fleet.c. */
     struct machine_seeds seeds;

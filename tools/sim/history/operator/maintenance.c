@@ -71,7 +71,7 @@ static void roll_out(struct cluster *cluster, struct servers group, uint32_t bat
     const uint32_t gap_ms = any_gap_ms(cluster);
     const bool forgets = disk >= DISK_WIPED || !cluster->shape.has_data_dirs;
     const bool is_hasty = batch > 1 || gap_ms < INFORMED_PERIODS * cluster->shape.period_ms ||
-                          cluster->fleet.loss_percent > 0;
+                          cluster->fleet.links.loss_percent > 0;
     /* Some node has to remember the cluster. */
     if (forgets && group.count == side_count && (is_hasty || side_count == 1)) {
         group.count--;
@@ -109,7 +109,7 @@ void maintain_redeploy(struct cluster *cluster) {
         return;
     }
     /* With few votes to spare or a slow network, the new owner must be established first. */
-    if (!is_whole(cluster) || has_dead(cluster) || cluster->fleet.loss_percent > 0) {
+    if (!is_whole(cluster) || has_dead(cluster) || cluster->fleet.links.loss_percent > 0) {
         gap_ms = max_of(gap_ms, CONFIRMED_PERIODS * cluster->shape.period_ms);
     }
     cluster_note(cluster, "redeploy %u members under new names, %u ms apart", group.count,
@@ -132,7 +132,7 @@ void maintain_replace(struct cluster *cluster) {
     const uint32_t overlap = between(random, CONFIRMED_PERIODS, 20);
     const uint32_t gap = between(random, INFORMED_PERIODS, 50);
     /* Then a majority confirms each substitute, so the cluster needs no operator. */
-    const bool is_orderly = !has_dead(cluster) && cluster->fleet.loss_percent == 0 &&
+    const bool is_orderly = !has_dead(cluster) && cluster->fleet.links.loss_percent == 0 &&
                             cluster_keeps_majority(cluster, 0, 1);
     group.count = min_of(group.count, between(random, 1, 8));
     cluster_note(cluster, "replace %u members under new names, without leaves", group.count);

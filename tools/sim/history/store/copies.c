@@ -3,11 +3,12 @@
 #include "base/hash.h"
 #include "tools/sim/history/store/requests.h"
 
-uint64_t keys_of(const struct machine *machine, const char *name) {
+static uint64_t keys_in(const struct machine *machine, enum henge_ring_which which,
+                        const char *name) {
     const struct henge_view *view;
     uint64_t keys = 0;
     henge_reader_begin(machine->reader, &view);
-    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    const struct henge_ring *ring = henge_view_ring(view, which);
     const uint32_t slot = henge_ring_slot_of(ring, name);
     for (uint32_t key = 0; key < STORE_KEYS && slot != HENGE_NO_SLOT; key++) {
         struct henge_route route;
@@ -19,6 +20,10 @@ uint64_t keys_of(const struct machine *machine, const char *name) {
     }
     henge_reader_end(machine->reader);
     return keys;
+}
+
+uint64_t keys_of(const struct machine *machine, const char *name) {
+    return keys_in(machine, HENGE_RING_CURRENT, name);
 }
 
 /* The members on side 0 whose store is open, and whose node has a majority. */
@@ -96,17 +101,34 @@ static bool has_witnesses(const struct cluster *cluster, const struct servers *s
     return 2 * witnesses > owners;
 }
 
+/* Returns the keys of which these servers are a quorum of intact owners in both of via's rings. A
+ * pending owner needs no data, but one that is still refilling an empty disk counts as down. */
+static uint64_t intact_keys(const struct machine *via, const struct servers *side) {
+    struct {
+        uint64_t once, twice;
+    } current = {}, next = {};
+    for (uint32_t i = 0; i < side->count; i++) {
+        const struct server *server = side->all[i];
+        const uint64_t pending =
+            engine_is_accepted(server->machine.application) ? ~server->owned_keys : 0;
+        const uint64_t keys =
+            keys_in(via, HENGE_RING_NEXT, server->machine.name) & (server->kept_keys | pending);
+        current.twice |= current.once & server->kept_keys;
+        current.once |= server->kept_keys;
+        next.twice |= next.once & keys;
+        next.once |= keys;
+    }
+    return current.twice & next.twice;
+}
+
 bool check_readable(struct cluster *cluster, struct detail *detail_out) {
     const struct servers side = cluster_side(cluster, 0), majority = majority_of(cluster);
-    uint64_t once = 0, twice = 0;
     for (uint32_t i = 0; i < side.count; i++) {
         if (!engine_is_open(side.all[i]->machine.application) && majority.count > 0) {
             snprintf(detail_out->text, sizeof(detail_out->text), "%s has no open store",
                      side.all[i]->machine.name);
             return false;
         }
-        twice |= once & side.all[i]->kept_keys;
-        once |= side.all[i]->kept_keys;
     }
     if (majority.count < side.count && cluster_keeps_majority(cluster, 0, 0)) {
         snprintf(detail_out->text, sizeof(detail_out->text), "only %u of %u members can serve",
@@ -115,9 +137,10 @@ bool check_readable(struct cluster *cluster, struct detail *detail_out) {
     }
     for (uint32_t i = 0; i < majority.count && has_witnesses(cluster, &side); i++) {
         const struct machine *via = &majority.all[i]->machine;
+        const uint64_t intact = intact_keys(via, &side);
         for (uint32_t key = 0; key < STORE_KEYS; key++) {
             struct answer answer;
-            if ((twice >> key & 1) != 0 && !request_read(via->application, key, &answer)) {
+            if ((intact >> key & 1) != 0 && !request_read(via->application, key, &answer)) {
                 snprintf(detail_out->text, sizeof(detail_out->text),
                          "a read of key %u through %s fails", key, via->name);
                 request_explain(via->application, key, detail_out->text, sizeof(detail_out->text));

@@ -50,7 +50,7 @@ void outage_depart_together(struct cluster *cluster) {
     for (uint32_t i = 0; i < leavers.count; i++) {
         depart(cluster, leavers.all[i]);
     }
-    cluster_wait(cluster, WITHDRAWAL_PERIODS + between(&cluster->random, 0, COLLECTION_PERIODS));
+    cluster_wait(cluster, WITHDRAWAL_PERIODS + between(&cluster->random, 0, WRITE_PERIODS));
     if (next_owners(leavers.all[0]) < STORE_REPLICAS) {
         store_report(store_of(cluster), FINDING_QUORUM_LOST, "only %zu next owners remain",
                      next_owners(leavers.all[0]));

@@ -12,13 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum {
-    LOAD_MS_MAX = 3000,
-    RETRY_MS = 500,
-    KEEP_MS = 5000,
-    ERASE_MS = 20,
-    PATH_BYTES = HENGE_PATH_BYTES + 8
-};
+enum { LOAD_MS_MAX = 3000, RETRY_MS = 500, ERASE_MS = 20, PATH_BYTES = HENGE_PATH_BYTES + 8 };
 
 static uint64_t now_of(const struct engine *engine) {
     return engine->machine->fleet->now_ns;
@@ -35,7 +29,7 @@ struct engine *engine_reach(const struct engine *from, const struct henge_view *
         return NULL;
     }
     const struct machine *machine = machine_reach(from->machine, &member.address);
-    return machine != NULL && engine_is_open(machine->application) ? machine->application : NULL;
+    return machine != NULL && engine_answers(machine->application) ? machine->application : NULL;
 }
 
 /* The disk. */
@@ -78,6 +72,7 @@ void engine_merge(struct engine *engine, uint32_t key, struct row change) {
         erase_row(engine, key);
     }
     row_merge(&engine->rows[key], change);
+    henge_transfers_committed(engine->transfers, ++engine->version);
 }
 
 /* A DELETE takes time, during which the engine keeps working. Returns when it is due again. */
@@ -194,8 +189,10 @@ static void take_node_events(struct engine *engine) {
             struct henge_stats stats = {.size_bytes = sizeof(stats)};
             engine->has_lost_name = henge_stats_get(engine->machine->node, &stats) == HENGE_OK &&
                                     stats.has_name_conflict != 0;
-        } else if (event.result == HENGE_OK && engine->transfers == NULL) {
-            engine->due_ns = within_ms(engine, LOAD_MS_MAX);
+        } else if (event.result == HENGE_OK) {
+            engine->has_joined = true;
+            engine->due_ns =
+                engine->transfers == NULL ? within_ms(engine, LOAD_MS_MAX) : engine->due_ns;
         }
     }
 }
@@ -206,11 +203,11 @@ static void open_transfers(struct engine *engine) {
     const struct henge_transfers_options options = {.size_bytes = sizeof(options),
                                                     .replicas = STORE_REPLICAS,
                                                     .fetches_max = ENGINE_FETCHES_MAX,
-                                                    .keep_ms = KEEP_MS,
                                                     .is_empty = engine->is_new,
                                                     .has_quorum_writes =
                                                         engine->options.declares_quorum,
-                                                    .is_restored = is_restored};
+                                                    .is_restored = is_restored,
+                                                    .data_version = engine->version};
     const enum henge_status status =
         henge_transfers_create(engine->machine->node, &options, &engine->transfers);
     ASSERT(status == HENGE_OK || status == HENGE_CONFLICT ||
@@ -244,7 +241,7 @@ uint64_t engine_poll(struct machine *machine) {
         open_transfers(engine);
     }
     const uint64_t erase_ns = advance_deletes(engine);
-    if (!engine_is_open(engine)) {
+    if (engine->is_refused || engine->is_hung) {
         return UINT64_MAX;
     }
     const uint64_t fetch_ns = advance_fetches(engine);
@@ -267,28 +264,46 @@ uint64_t engine_poll(struct machine *machine) {
 struct engine *engine_start(struct machine *machine, const struct engine_options *options) {
     struct engine *engine = sim_zeroed(1, sizeof(*engine));
     FILE *file = open_rows(machine, "rbe");
+    struct database database = {.version = 1};
     *engine = (struct engine){.machine = machine,
                               .random = random_of_seed(options->seed),
                               .due_ns = UINT64_MAX,
                               .options = *options,
                               .is_new = file == NULL};
     if (file != NULL) {
-        const size_t count = fread(engine->rows, sizeof(engine->rows), 1, file);
+        const size_t count = fread(&database, sizeof(database), 1, file);
         ASSERT(count == 1);
         fclose(file);
     }
+    engine->version = database.version;
+    memcpy(engine->rows, database.rows, sizeof(engine->rows));
     const enum henge_status status = henge_events_subscribe(
         machine->node, 1U << HENGE_JOIN_ENDED | 1U << HENGE_NAME_CONFLICT, 16, &engine->events);
     ASSERT(status == HENGE_OK);
+    if (options->opens_early) {
+        engine->due_ns = now_of(engine);
+        open_transfers(engine);
+    }
     return engine;
 }
 
-void engine_save(const struct engine *engine) {
-    FILE *file = open_rows(engine->machine, "wbe");
+struct database engine_database(const struct engine *engine) {
+    struct database database = {.version = engine->version};
+    memcpy(database.rows, engine->rows, sizeof(database.rows));
+    return database;
+}
+
+void engine_restore_database(const struct machine *machine, const struct database *database) {
+    FILE *file = open_rows(machine, "wbe");
     ASSERT(file != NULL);
-    const size_t count = fwrite(engine->rows, sizeof(engine->rows), 1, file);
+    const size_t count = fwrite(database, sizeof(*database), 1, file);
     const int result = fclose(file);
     ASSERT(count == 1 && result == 0);
+}
+
+void engine_save(const struct engine *engine) {
+    const struct database database = engine_database(engine);
+    engine_restore_database(engine->machine, &database);
 }
 
 /* Undoes what henge_transfers_destroy saves, since a process that crashes never calls it. */

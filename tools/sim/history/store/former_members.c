@@ -22,7 +22,7 @@ static struct server *replace_one(struct cluster *cluster, struct server *victim
     step_crash(cluster, victim);
     step_wait_up_to(cluster, DEATH_PERIODS);
     struct server *substitute = add_substitute(cluster, victim);
-    step_wait_up_to(cluster, QUORUM_REMOVAL_DELAY_PERIODS);
+    step_wait_up_to(cluster, REMOVAL_DELAY_PERIODS);
     if (!is_quiet) {
         step_disturb(cluster);
     }
@@ -89,7 +89,8 @@ void outage_evict_and_boot(struct cluster *cluster) {
     if (cluster_count(cluster, FATE_MEMBER) < STORE_REPLICAS || chance(random, 30)) {
         store_await_place(store_of(cluster), add_substitute(cluster, victim));
     }
-    step_wait_up_to(cluster, chance(random, 70) ? DEATH_PERIODS : 2 * QUORUM_REMOVAL_DELAY_PERIODS);
+    step_wait_up_to(cluster,
+                    chance(random, 70) ? DEATH_PERIODS : REMOVAL_DELAY_PERIODS + 2 * DEATH_PERIODS);
     step_evict(cluster, victim);
     victim->was_refilled = false;
     if (chance(random, 25)) {

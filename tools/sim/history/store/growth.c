@@ -4,7 +4,7 @@
 #include "tools/sim/history/fleet/inspection.h"
 #include "tools/sim/history/judge/judge.h"
 
-enum { FORMER_MEMBER_BYTES = 96, PATIENCE = 60 /* in periods */ };
+enum { FORMER_MEMBER_BYTES = 96, PATIENCE = 120 /* in periods, of which keep_ms takes half */ };
 /* So few members each own the whole ring, which is one range. Further ones split it up. */
 enum { WHOLE_RING_MEMBERS = 3, SPLIT_RING_BYTES = 256 };
 

@@ -5,8 +5,10 @@
 #include "tools/sim/history/store/departures.h"
 #include "tools/sim/history/store/empty_servers.h"
 #include "tools/sim/history/store/former_members.h"
+#include "tools/sim/history/store/mounts.h"
 #include "tools/sim/history/store/procedures.h"
 #include "tools/sim/history/store/repairs.h"
+#include "tools/sim/history/store/stalls.h"
 #include "tools/sim/history/store/wrong_disks.h"
 #include <string.h>
 
@@ -16,7 +18,8 @@ void outage_restart_others(struct cluster *cluster) {
     struct random *random = &cluster->random;
     step_begin_outage(cluster, "members restart while one is down");
     step_take_down(cluster, any_member(cluster));
-    step_wait_up_to(cluster, chance(random, 80) ? DEATH_PERIODS : 2 * QUORUM_REMOVAL_DELAY_PERIODS);
+    step_wait_up_to(cluster,
+                    chance(random, 80) ? DEATH_PERIODS : REMOVAL_DELAY_PERIODS + 2 * DEATH_PERIODS);
     for (uint32_t rounds = between(random, 1, 3); rounds > 0; rounds--) {
         const uint32_t count = chance(random, 70) ? 1 : between(random, 2, OUTAGE_MEMBERS_MAX);
         step_restart(cluster, some_members(cluster, count, NULL));
@@ -36,7 +39,7 @@ void outage_outlast_delay(struct cluster *cluster) {
     }
     step_await_removal(cluster, away.all[0]);
     /* It may return in the middle of the refill, or after tombstones have been dropped. */
-    step_wait_up_to(cluster, chance(random, 50) ? 5 : 2 * COLLECTION_PERIODS);
+    step_wait_up_to(cluster, chance(random, 50) ? 5 : COLLECTION_PERIODS + WRITE_PERIODS);
     step_disturb(cluster);
     store_judge_availability(store_of(cluster));
     const bool is_removed = !store_has_place(store_of(cluster), away.all[0]);
@@ -61,7 +64,7 @@ void outage_interrupt_refill(struct cluster *cluster) {
     step_wait_up_to(cluster, chance(random, 50) ? 2 : COLLECTION_PERIODS);
     store_judge_availability(store_of(cluster));
     act_start(cluster, second, loses_disk ? DISK_WIPED : DISK_KEPT);
-    step_wait_up_to(cluster, 2 * COLLECTION_PERIODS);
+    step_wait_up_to(cluster, COLLECTION_PERIODS + WRITE_PERIODS);
     step_bring_back(cluster);
     step_admit(cluster, removed, MUST_ADMIT);
 }
@@ -82,12 +85,12 @@ void outage_displace(struct cluster *cluster) {
     if (chance(random, 50)) {
         struct server *heavy = any_member(cluster);
         set_weight(cluster, heavy, 3);
-        cluster_wait(cluster, between(random, 10, COLLECTION_PERIODS));
+        cluster_wait(cluster, between(random, 10, WRITE_PERIODS));
         set_weight(cluster, heavy, 1);
     } else {
         struct server *visitor = act_add(cluster, ROLE_PLAIN, absent->machine.zone, 0);
         store_await_place(store_of(cluster), visitor);
-        cluster_wait(cluster, between(random, 5, COLLECTION_PERIODS));
+        cluster_wait(cluster, between(random, 5, WRITE_PERIODS));
         act_retire(cluster, visitor, chance(random, 50) ? STOP_LEAVE : STOP_POWER);
         step_evict(cluster, visitor);
     }
@@ -121,7 +124,7 @@ void outage_undo_join(struct cluster *cluster) {
 /* The manual gives the cluster a while to do without a member that holds nothing. */
 static void crash_one_more(struct cluster *cluster, struct server *dead) {
     struct store *store = store_of(cluster);
-    cluster_wait(cluster, QUORUM_REMOVAL_DELAY_PERIODS + 6 * DEATH_PERIODS);
+    cluster_wait(cluster, REMOVAL_DELAY_PERIODS + 6 * DEATH_PERIODS);
     dead->fate = FATE_REPLACED;
     if (store_has_place(store, dead) || !store->is_strict) {
         step_evict(cluster, dead);
@@ -209,7 +212,7 @@ void outage_lose_disk_in_drain(struct cluster *cluster) {
     struct server *leaver = any_member(cluster);
     step_begin_outage(cluster, "a member drains");
     procedure_begin_drain(cluster, leaver);
-    cluster_wait(cluster, 2 * COLLECTION_PERIODS);
+    cluster_wait(cluster, 2 * WRITE_PERIODS);
     lose_disk(cluster, some_members(cluster, 1, leaver).all[0], false);
     procedure_finish_drain(cluster, leaver);
 }
@@ -239,6 +242,13 @@ static const struct outage {
                {outage_roll_back, 6, 3, CLUSTER_MEMBERS_MAX},
                {outage_rename_disk, 4, 4, OUTAGE_MEMBERS_MAX},
                {outage_misplace_data, 3, 3, OUTAGE_MEMBERS_MAX - 1},
+               {outage_restore_database, 5, 3, CLUSTER_MEMBERS_MAX},
+               {outage_boot_unmounted, 6, 3, CLUSTER_MEMBERS_MAX},
+               {outage_empty_two, 6, 3, CLUSTER_MEMBERS_MAX},
+               {outage_copy_settings, 4, 3, CLUSTER_MEMBERS_MAX},
+               {outage_replace_in_the_past, 4, 3, CLUSTER_MEMBERS_MAX},
+               {outage_hang_minority, 5, 5, CLUSTER_MEMBERS_MAX},
+               {outage_pause, 5, 3, CLUSTER_MEMBERS_MAX},
                {outage_restart_all, 4, 3, CLUSTER_MEMBERS_MAX},
                {outage_restart_others, 12, 3, CLUSTER_MEMBERS_MAX}};
 
@@ -256,14 +266,30 @@ static void run_outage(struct cluster *cluster) {
     chosen->run(cluster);
 }
 
+void outage_on_thin_links(struct cluster *cluster) {
+    act_set_bandwidth(cluster, 8000U << between(&cluster->random, 0, 3));
+    run_outage(cluster);
+    act_set_bandwidth(cluster, 0);
+}
+
+void outage_with_slow_gossip(struct cluster *cluster) {
+    act_delay_gossip(cluster, between(&cluster->random, 200, 2000));
+    run_outage(cluster);
+    act_delay_gossip(cluster, 0);
+}
+
 void outage_run_any(struct cluster *cluster) {
-    struct random *random = &cluster->random;
-    if (chance(random, 15)) {
+    const uint32_t lot = between(&cluster->random, 0, 99);
+    if (lot < 15) {
         procedure_run_any(cluster);
-    } else if (chance(random, 20)) {
-        act_set_loss(cluster, between(random, 1, 20));
+    } else if (lot < 30) {
+        act_set_loss(cluster, between(&cluster->random, 1, 20));
         run_outage(cluster);
         act_set_loss(cluster, 0);
+    } else if (lot < 40) {
+        outage_on_thin_links(cluster);
+    } else if (lot < 50) {
+        outage_with_slow_gossip(cluster);
     } else {
         run_outage(cluster);
     }

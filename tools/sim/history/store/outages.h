@@ -2,7 +2,7 @@
  * that are given up, and old disks that return. Like the procedures (procedures.h), each starts in
  * a settled cluster, must be followed by store_review, and draws its details.
  *
- * At most one disk of a key is lost between two refills, except where former_members.h says so. */
+ * At most one disk of a key is lost between two refills, except where an operator gives up more. */
 #ifndef TOOLS_SIM_HISTORY_STORE_OUTAGES_H
 #define TOOLS_SIM_HISTORY_STORE_OUTAGES_H
 
@@ -29,8 +29,10 @@ void outage_undo_join(struct cluster *cluster);
 void outage_lose_joiner(struct cluster *cluster);
 /* The same for a member that is retired without a substitute. Needs four members. */
 void outage_outlast_retired(struct cluster *cluster);
-/* Draws one of those, one of former_members.h or empty_servers.h, or a procedure, in some cases
- * with packet loss. */
+/* These draw an outage, from this file or its neighbors, and degrade the network while it lasts. */
+void outage_on_thin_links(struct cluster *cluster);
+void outage_with_slow_gossip(struct cluster *cluster);
+/* Draws an outage, in some cases on a degraded network, or a procedure. */
 void outage_run_any(struct cluster *cluster);
 
 #endif

@@ -9,7 +9,7 @@ enum {
     POLL_MS = 100,
     SKIPPED_MS = 2 * 3600 * 1000, /* more than tombstone.hours */
     /* In periods. */
-    REMOVAL_PATIENCE = 2 * QUORUM_REMOVAL_DELAY_PERIODS + DEATH_PERIODS,
+    REMOVAL_PATIENCE = REMOVAL_DELAY_PERIODS + 3 * DEATH_PERIODS,
     ADMISSION_PATIENCE = 60
 };
 
@@ -127,6 +127,40 @@ void step_evict(struct cluster *cluster, struct server *server) {
     ASSERT(status == HENGE_OK || status == HENGE_NOT_FOUND);
     server->fate = FATE_REPLACED;
     cluster_wait(cluster, 3);
+}
+
+/* Returns a member that raises disks_missing, or NULL. */
+static struct machine *find_missing_disks(const struct cluster *cluster) {
+    const struct servers side = cluster_side(cluster, 0);
+    for (uint32_t i = 0; i < side.count; i++) {
+        if (henge_condition_is_active(side.all[i]->machine.node, "disks_missing")) {
+            return &side.all[i]->machine;
+        }
+    }
+    return NULL;
+}
+
+void step_give_up_missing_disks(struct cluster *cluster, const struct servers *empty) {
+    for (uint32_t waited = 0; waited < STORE_PATIENCE; waited++) {
+        const char *names[FLEET_PROCESSES_MAX];
+        size_t count = 0;
+        for (uint32_t i = 0; i < empty->count; i++) {
+            if (!engine_is_accepted(engine_of(empty->all[i]))) {
+                names[count++] = empty->all[i]->machine.name;
+            }
+        }
+        struct machine *machine = find_missing_disks(cluster);
+        if (count == 0) {
+            return;
+        }
+        if (machine != NULL &&
+            henge_node_give_up_disks(machine_node(machine), names, count) == HENGE_OK) {
+            cluster_note(cluster, "  henge give-up on %s, for %zu disks", machine->name, count);
+            store_give_up(store_of(cluster));
+            return;
+        }
+        cluster_wait(cluster, 1);
+    }
 }
 
 void step_await_removal(struct cluster *cluster, const struct server *server) {

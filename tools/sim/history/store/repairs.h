@@ -9,7 +9,8 @@
 enum {
     OUTAGE_MEMBERS_MAX = 8,
     DEATH_PERIODS = 20,     /* to be declared dead, also under packet loss */
-    COLLECTION_PERIODS = 25 /* for clients to delete keys, and engines to drop the tombstones */
+    WRITE_PERIODS = 25,     /* for clients to write or delete in most keys */
+    COLLECTION_PERIODS = 80 /* for keep_ms to pass, and engines to drop the tombstones */
 };
 
 /* What a strict store must do with an old disk. */
@@ -39,6 +40,9 @@ void step_skip_hours(struct cluster *cluster);
 
 /* Evicts a member that is down, once it has been declared dead. */
 void step_evict(struct cluster *cluster, struct server *server);
+/* Waits until these members have refilled their empty disks, and gives up their previous ones if
+ * disks_missing asks for that. */
+void step_give_up_missing_disks(struct cluster *cluster, const struct servers *empty);
 /* Waits until a member that is down has lost its place, or the removal delay is well over. */
 void step_await_removal(struct cluster *cluster, const struct server *server);
 /* Waits until the ranges of a dead member that has a substitute are refilled. Returns false if that

@@ -20,7 +20,7 @@ static struct replicas replicas_of(const struct engine *via, uint32_t key) {
     henge_reader_begin(via->machine->reader, &view);
     /* As in the example, a member coordinates requests whatever the state of its own disk. */
     const bool has_route =
-        engine_is_open(via) && henge_transfers_sees_majority(via->transfers) &&
+        engine_answers(via) && henge_transfers_sees_majority(via->transfers) &&
         henge_view_route(view, key_hash(key), STORE_REPLICAS, &route) == HENGE_OK;
     for (uint32_t i = 0; has_route && i < route.owners_count + route.pending_count; i++) {
         const bool is_current = i < route.owners_count;
@@ -53,7 +53,8 @@ bool request_write(const struct engine *via, uint32_t key, struct row change, ui
     uint32_t current = 0, next = 0;
     for (uint32_t i = 0; i < replicas.count; i++) {
         const struct replica *replica = &replicas.all[i];
-        if ((lost >> i & 1) == 0 && rings_of(replica->engine) == rings_of(via)) {
+        if ((lost >> i & 1) == 0 && !replica->engine->is_hung &&
+            rings_of(replica->engine) == rings_of(via)) {
             engine_merge(replica->engine, key, change);
             current += replica->is_current && engine_has(replica->engine, key);
             next += replica->is_next;
@@ -118,8 +119,8 @@ uint64_t request_collect(const struct engine *via, uint32_t key, bool guesses) {
     bool is_confirmed = replicas.count == STORE_REPLICAS;
     for (uint32_t i = 0; i < replicas.count; i++) {
         const struct replica *replica = &replicas.all[i];
-        is_confirmed &=
-            replica->is_current && replica->is_next && rings_of(replica->engine) == rings_of(via);
+        is_confirmed &= replica->is_current && replica->is_next && !replica->engine->is_hung &&
+                        rings_of(replica->engine) == rings_of(via);
     }
     for (uint32_t i = 0; i < replicas.count && is_confirmed; i++) {
         struct row *row = &replicas.all[i].engine->rows[key];
@@ -133,8 +134,10 @@ bool request_has_quorum(const struct engine *via, uint32_t key) {
     const struct replicas replicas = replicas_of(via, key);
     uint32_t current = 0, next = 0;
     for (uint32_t i = 0; i < replicas.count; i++) {
-        current += replicas.all[i].is_current && engine_has(replicas.all[i].engine, key);
-        next += replicas.all[i].is_next;
+        if (!replicas.all[i].engine->is_hung) {
+            current += replicas.all[i].is_current && engine_has(replicas.all[i].engine, key);
+            next += replicas.all[i].is_next;
+        }
     }
     return current >= STORE_QUORUM && next >= STORE_QUORUM;
 }

@@ -18,7 +18,7 @@ bool request_read(const struct engine *via, uint32_t key, struct answer *answer_
 /* Stores via's tombstones of the key on all owners and then drops them, if the transfers say that
  * no old data can come back, or if it `guesses` so. Returns the dropped ones. */
 uint64_t request_collect(const struct engine *via, uint32_t key, bool guesses);
-/* Whether the key has a quorum of serving owners in both of via's rings, of which those in the
+/* Whether the key has a quorum of writable owners in both of via's rings, of which those in the
  * current ring are complete. Unlike a request, this ignores whether they have seen these rings. */
 bool request_has_quorum(const struct engine *via, uint32_t key);
 /* Appends to `text` what each serving owner would answer to a read. */

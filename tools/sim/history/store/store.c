@@ -228,7 +228,7 @@ static const struct engine *any_engine(struct store *store) {
 static void run_quorum_clients(struct store *store) {
     copies_track(store->cluster, &store->tracked_rings);
     const struct engine *via = any_engine(store);
-    if (!engine_is_open(via)) {
+    if (!engine_answers(via)) {
         return;
     }
     if (store->ticks % TICKS_PER_DELETE == 1) {
@@ -247,7 +247,7 @@ static void run_clients(struct store *store) {
     struct random *random = &store->random;
     for (uint32_t i = 0; i < fleet->processes_count; i++) {
         const struct machine *machine = fleet->processes[i];
-        if (machine->state != MACHINE_RUNNING || !engine_is_open(machine->application)) {
+        if (machine->state != MACHINE_RUNNING || !engine_answers(machine->application)) {
             continue;
         }
         (void)read_key(store, machine->application, between(random, 0, STORE_KEYS - 1));
@@ -389,6 +389,8 @@ static void *start(void *context, struct machine *machine) {
     /* A member may gain or lose the option whenever it restarts. */
     options.declares_quorum =
         declarers == DECLARERS_ALL || (declarers == DECLARERS_SOME && chance(&store->random, 70));
+    options.opens_early =
+        options.declares_quorum && !options.awaits_majority && chance(&store->random, 50);
     return engine_start(machine, &options);
 }
 

@@ -48,6 +48,27 @@ void outage_roll_back(struct cluster *cluster) {
     step_declare_disk(cluster, server, snapshot);
 }
 
+void outage_restore_database(struct cluster *cluster) {
+    struct server *server = any_member(cluster);
+    const struct database backup = engine_database(engine_of(server));
+    const bool has_new_directory = chance(&cluster->random, 50);
+    if (!store_of(cluster)->is_strict) {
+        return; /* only has_quorum_writes checks a disk */
+    }
+    step_begin_outage(cluster, has_new_directory ? "a database is restored into a new directory"
+                                                 : "a database is restored over the live one");
+    cluster_wait(cluster, COLLECTION_PERIODS);
+    act_stop(cluster, server, between(&cluster->random, STOP_TERM, STOP_POWER));
+    if (has_new_directory) {
+        directory_clear(server->machine.data_dir);
+    }
+    engine_restore_database(&server->machine, &backup);
+    server_lose_data(server);
+    act_start(cluster, server, DISK_KEPT);
+    require_refusal(cluster, server);
+    step_declare_disk(cluster, server, backup.rows);
+}
+
 static struct server *add_stopped(struct cluster *cluster, const char *zone) {
     struct server *server = cluster_add(cluster, ROLE_PLAIN, zone);
     server->fate = FATE_AWAY;

@@ -7,6 +7,8 @@
 
 /* A member is rolled back to a snapshot, perhaps while another member is down. */
 void outage_roll_back(struct cluster *cluster);
+/* Only the database is restored, over the live one or into a new directory. */
+void outage_restore_database(struct cluster *cluster);
 /* The disk of an evicted machine boots under a new name. */
 void outage_rename_disk(struct cluster *cluster);
 /* A new member has the data_dir of a running one, or none. */
