@@ -46,6 +46,9 @@ void outage_depart_together(struct cluster *cluster) {
     const uint32_t members = cluster_side(cluster, 0).count;
     const uint32_t count = between(&cluster->random, members - STORE_REPLICAS + 1, members);
     const struct servers leavers = some_members(cluster, count, NULL);
+    if (!store_of(cluster)->is_strict) {
+        return; /* only has_quorum_writes protects reads from overlapping changes */
+    }
     step_begin_outage(cluster, "too many members depart together");
     for (uint32_t i = 0; i < leavers.count; i++) {
         depart(cluster, leavers.all[i]);
@@ -64,7 +67,7 @@ void outage_depart_together(struct cluster *cluster) {
 void outage_cancel_one_drain(struct cluster *cluster) {
     const struct servers leavers = some_members(cluster, 2, NULL);
     if (!store_of(cluster)->is_strict) {
-        return; /* only has_quorum_writes protects reads from overlapping changes */
+        return; /* as above */
     }
     step_begin_outage(cluster, "one of two drains is cancelled");
     procedure_begin_drain(cluster, leavers.all[0]);
