@@ -20,7 +20,8 @@ henge_room(runtime
         health/condition_inputs.c health/condition_network.c health/condition_rules.c
         health/conditions.c health/down_members.c health/health_report.c
         health/condition_releases.c health/condition_stops.c health/stop_facts.c
-        health/condition_keys.c health/condition_secrets.c health/zone_balance.c
+        health/condition_keys.c health/condition_secrets.c health/missing_holders.c
+        health/zone_balance.c
         managed/api/primary.c managed/health/condition_epochs.c managed/health/condition_faults.c
         managed/faults/fault_detector.c managed/faults/link_report.c managed/faults/link_tally.c
         managed/faults/probe_evidence.c managed/faults/stalls.c managed/faults/suppression.c

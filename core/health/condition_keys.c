@@ -2,10 +2,12 @@
  *
  * A marker says how much of its ranges a store has, but not which. Owners that refill after a
  * removal usually lack different ranges, so a partial copy counts as long as the range's other
- * owners are up, and it is not waiting for a dead holder. */
+ * owners are up. A store that waits for a dead holder knows better, and reports its part of the
+ * unavailable keys itself. Its copy then counts for all other keys. */
 #include "core/health/condition_keys.h"
 #include "base/min_max.h"
 #include "core/diagnostics/condition_text.h"
+#include "core/health/missing_holders.h"
 #include "core/node/stores/stop_survey.h"
 #include "core/runtime/runtime_internal.h"
 #include "ring/zone_risk.h"
@@ -26,7 +28,7 @@ struct store_kind {
 struct outage {
     double share; /* of the keys */
     uint64_t ranges_visited;
-    struct name_list owners; /* those that are impaired */
+    struct name_list members; /* those that cause it */
 };
 
 static const struct henge_view *gossip_view_of(const struct henge_node *node) {
@@ -57,11 +59,35 @@ static void find_kinds(const struct henge_view *view, struct store_kind kinds[VI
     }
 }
 
+/* A store that is empty, or is refilling a replaced disk, serves none of its keys. */
+static bool reports_unavailable(const struct marker *marker) {
+    return marker->unavailable != 0 && marker->percent > 0 && !marker_is_refilling(marker);
+}
+
 static enum copy copy_of_marker(const struct marker *marker) {
-    return marker->percent == 100 ? COPY_COMPLETE
-           : marker->percent == 0 ? COPY_EMPTY
-           : marker->blocker != 0 ? COPY_BLOCKED
-                                  : COPY_PARTIAL;
+    return marker->percent == 100 || reports_unavailable(marker) ? COPY_COMPLETE
+           : marker->percent == 0                                ? COPY_EMPTY
+           : marker->blocker != 0                                ? COPY_BLOCKED
+                                                                 : COPY_PARTIAL;
+}
+
+/* Adds up what the running stores report. Of several on one member, the worst counts. */
+static double reported_share(const struct henge_view *view, int ring) {
+    struct markers markers;
+    double sum = 0;
+    for (uint32_t i = 0; i < view->count; i++) {
+        const struct view_member *member = view_member_at(view, i);
+        uint8_t worst = 0;
+        record_markers(member->record, &markers);
+        for (uint32_t k = 0; member->status < HENGE_DEAD && k < markers.count; k++) {
+            const struct marker *marker = &markers.all[k];
+            if (reports_unavailable(marker) && view_ring_index(view, marker->role_id) == ring) {
+                worst = (uint8_t)max_of(worst, marker->unavailable);
+            }
+        }
+        sum += marker_share_of(worst);
+    }
+    return sum;
 }
 
 /* Nothing is known about a store without a marker, so it is not blamed. */
@@ -101,27 +127,33 @@ static bool is_available(const struct store_kind *kind, const struct henge_route
     return complete + (running == route->owners_count ? partial : 0) >= copies_needed(kind);
 }
 
-/* Fills `copies` for the slots of the ring, and returns those that are impaired. A next owner
- * counts while it is fetching. */
-static struct name_list judge_owners(const struct henge_view *view, const struct store_kind *kind,
-                                     enum henge_ring_which which, uint8_t *copies) {
+/* Fills `copies` for the slots of the ring. A next owner counts while it is fetching. */
+static void judge_owners(const struct henge_view *view, const struct store_kind *kind,
+                         enum henge_ring_which which, uint8_t *copies) {
     const struct henge_ring *ring = view_ring_at(view, kind->ring, which);
-    struct name_list impaired = {0};
     size_t left = henge_ring_members_count(ring);
     for (uint32_t slot = 0; left > 0 && slot < HENGE_NO_SLOT; slot++) {
-        const char *name = henge_ring_name(ring, slot);
-        if (name == NULL) {
+        if (henge_ring_name(ring, slot) == NULL) {
             continue;
         }
         const enum copy copy = copy_of(view, kind->ring, slot);
         copies[slot] =
             (uint8_t)(which == HENGE_RING_NEXT && copy > COPY_STALLED ? COPY_COMPLETE : copy);
-        if (copies[slot] != COPY_COMPLETE) {
-            name_list_add(&impaired, name);
-        }
         left--;
     }
-    return impaired;
+}
+
+/* Adds the owners whose copies are worse than `least`. */
+static void name_owners(const struct henge_ring *ring, const uint8_t *copies, enum copy least,
+                        struct name_list *names) {
+    size_t left = henge_ring_members_count(ring);
+    for (uint32_t slot = 0; left > 0; slot++) {
+        const char *name = henge_ring_name(ring, slot);
+        if (name != NULL && copies[slot] < least) {
+            name_list_add(names, name);
+        }
+        left -= name != NULL;
+    }
 }
 
 /* Returns how many owners have at least such a copy. */
@@ -170,13 +202,15 @@ static uint64_t middle_of(const struct henge_ring_range *range) {
     return range->until - (range->until - range->after - 1) / 2;
 }
 
-static struct outage outage_in(const struct henge_view *view, const struct store_kind *kind,
-                               enum henge_ring_which which, uint8_t *copies) {
-    const struct henge_ring *ring = view_ring_at(view, kind->ring, which);
-    const uint32_t owners = min_of((uint32_t)henge_ring_members_count(ring), kind->replicas);
+/* Returns the share of the keys that have too few usable copies among their owners. */
+static struct outage outage_of_owners(const struct henge_ring *ring, const struct store_kind *kind,
+                                      const uint8_t *copies) {
+    const uint32_t members = (uint32_t)henge_ring_members_count(ring);
+    const uint32_t owners = min_of(members, kind->replicas);
     const uint32_t needed = copies_needed(kind);
-    struct outage outage = {.owners = judge_owners(view, kind, which, copies)};
-    if (owners == 0 || outage.owners.count + needed <= owners ||
+    const uint32_t impaired = members - count_copies(ring, copies, COPY_COMPLETE);
+    struct outage outage = {};
+    if (owners == 0 || impaired + needed <= owners ||
         unusable_max(ring, owners, copies) + needed <= owners) {
         return outage;
     }
@@ -197,6 +231,24 @@ static struct outage outage_in(const struct henge_view *view, const struct store
     return outage;
 }
 
+static struct outage outage_in(const struct henge_node *node, const struct henge_view *view,
+                               const struct store_kind *kind, enum henge_ring_which which,
+                               uint8_t *copies) {
+    const struct henge_ring *ring = view_ring_at(view, kind->ring, which);
+    judge_owners(view, kind, which, copies);
+    struct outage outage = outage_of_owners(ring, kind, copies);
+    /* Owners that are merely fetching are no cause of what the stores report. */
+    const enum copy blameless = outage.share > 0 ? COPY_COMPLETE : COPY_EMPTY;
+    if (which == HENGE_RING_CURRENT) {
+        outage.share = min_of(outage.share + reported_share(view, kind->ring), 1.0);
+    }
+    if (outage.share > 0) {
+        outage.members = missing_holders_of(node, view, kind->ring);
+        name_owners(ring, copies, blameless, &outage.members);
+    }
+    return outage;
+}
+
 /* Only quorums involve the next ring. If out of memory, it finds none. */
 static struct outage worst_outage(const struct henge_node *node, const struct henge_view *view,
                                   const struct store_kind kinds[VIEW_RINGS_MAX]) {
@@ -208,7 +260,7 @@ static struct outage worst_outage(const struct henge_node *node, const struct he
         const struct store_kind *kind = &kinds[i / RINGS];
         const enum henge_ring_which which = (enum henge_ring_which)(i % RINGS);
         if (kind->replicas > 0 && (which == HENGE_RING_CURRENT || kind->has_quorums)) {
-            const struct outage outage = outage_in(view, kind, which, copies);
+            const struct outage outage = outage_in(node, view, kind, which, copies);
             visited += outage.ranges_visited;
             worst = outage.share > worst.share ? outage : worst;
         }
@@ -248,7 +300,7 @@ uint64_t key_inputs_sample(struct henge_node *node) {
     }
     struct outage outage = worst_outage(node, view, kinds);
     (void)snprintf(inputs->impaired, sizeof(inputs->impaired), "%.*s",
-                   (int)sizeof(inputs->impaired) - 1, name_list_finish(&outage.owners));
+                   (int)sizeof(inputs->impaired) - 1, name_list_finish(&outage.members));
     inputs->unavailable = outage.share;
     return outage.ranges_visited * PAUSE_NS_PER_RANGE;
 }
@@ -263,16 +315,18 @@ bool keys_unavailable_holds(const struct henge_node *node, uint64_t now_ns) {
 }
 
 void keys_unavailable_describe(const struct henge_node *node, struct henge_condition_state *out) {
-    if (inputs_of(node)->impaired[0] == '\0') {
+    const struct key_inputs *inputs = inputs_of(node);
+    if (inputs->impaired[0] == '\0' && inputs->unavailable == 1) {
         CONDITION_CAUSE(out, "all keys are unavailable, because the ring has too few owners for a "
                              "quorum");
         CONDITION_REMEDY(out, "add members, or wait for those that are joining");
         return;
     }
     CONDITION_CAUSE(out,
-                    "up to %.3g%% of the keys are unavailable, because too many of their owners "
-                    "are down, have stalled or lack their data: %s",
-                    100 * inputs_of(node)->unavailable, inputs_of(node)->impaired);
+                    "about %.3g%% of the keys are unavailable, because too many members that hold "
+                    "them are down, have stalled or lack their data: %s",
+                    100 * inputs->unavailable,
+                    inputs->impaired[0] != '\0' ? inputs->impaired : "former owners");
     CONDITION_REMEDY(out, "restart those that are down or have stalled, with their data, and wait "
                           "for the others to fetch theirs; stop no further member");
 }

@@ -2,7 +2,7 @@
 #include "core/health/condition_transfers.h"
 #include "core/health/condition_keys.h"
 #include "core/diagnostics/condition_text.h"
-#include "core/health/down_members.h"
+#include "core/health/missing_holders.h"
 #include "core/node/stores/store_rings.h"
 #include "core/runtime/runtime_internal.h"
 
@@ -116,31 +116,9 @@ static struct tally tally_of(const struct henge_node *node) {
     return tally;
 }
 
-/* Returns NULL if this node does not know the member. A store remembers holders for longer. */
-static const char *blocker_name(const struct henge_node *node, uint32_t blocker) {
-    const struct membership *membership = node->gossip->membership;
-    const struct missing_member *down;
-    const char *own = node->conditions.inputs.transfers.own_blocker;
-    if (own[0] != '\0' && (uint32_t)hash64_text(own) == blocker) {
-        return own;
-    }
-    for (uint32_t index = 0; (down = down_members_next(node, &index)) != NULL;) {
-        if ((uint32_t)down->id.name_hash == blocker) {
-            return down->name;
-        }
-    }
-    for (uint32_t slot = 0; slot < membership_slots(membership); slot++) {
-        const struct record *record = membership_member(membership, slot)->record;
-        if (record != NULL && (uint32_t)record->name_hash == blocker) {
-            return record->name;
-        }
-    }
-    return NULL;
-}
-
 static void publish(struct henge_node *node, const struct tally *tally) {
     struct transfer_inputs *inputs = &node->conditions.inputs.transfers;
-    const char *blocker = tally->blocked != NULL ? blocker_name(node, tally->blocker) : NULL;
+    const char *blocker = tally->blocked != NULL ? missing_holder_name(node, tally->blocker) : NULL;
     uint64_t words[COUNTERS_OF(char[HENGE_NAME_BYTES])] = {0};
     (void)snprintf((char *)words, sizeof(words), "%s", blocker != NULL ? blocker : tally->slowest);
     counters_set(inputs->waiting_for, words, sizeof(words));
@@ -180,7 +158,7 @@ bool data_incomplete_holds(const struct henge_node *node, uint64_t now_ns) {
 
 static void describe_blocked(const struct henge_node *node, const struct tally *tally,
                              struct henge_condition_state *out) {
-    const char *holder = blocker_name(node, tally->blocker);
+    const char *holder = missing_holder_name(node, tally->blocker);
     CONDITION_CAUSE(out,
                     "some keys are unavailable, because %s cannot complete its data without %s, "
                     "which is down",

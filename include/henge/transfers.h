@@ -192,8 +192,8 @@ enum henge_transfers_state {
 
 /* Creates the transfers for one store; `options` may be NULL. No range is complete at first, since
  * the store has missed the writes made while it was down; but see has_quorum_writes. Uses one
- * reader and one subscription. Until it is destroyed, it reserves 119 bytes of the node's metadata
- * in one pair, and all transfers share another of 31 bytes. So one leaves 874 bytes in 62 pairs.
+ * reader and one subscription. Until it is destroyed, it reserves 122 bytes of the node's metadata
+ * in one pair, and all transfers share another of 31 bytes. So one leaves 871 bytes in 62 pairs.
  *
  * HENGE_INVALID: an option is out of range, there is no data_dir although the store is not empty,
  * or has_quorum_writes lacks a setting. HENGE_CONFLICT: another node has transfers in data_dir,

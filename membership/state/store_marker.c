@@ -27,6 +27,26 @@ enum { STATE_STANDING = 7, STATE_COVERED = 1 << 3, STATE_TIDY = 1 << 4, STATE_RE
 enum { STATE_NEWCOMER = 1 << 17 };
 enum { STATE_HASTE_SHIFT = 5, STATE_CHECKS_SHIFT = 8 };
 
+/* A code is a small floating-point number. 1 stands for 0, and 255 for 7/8 and more. */
+enum { SHARE_NONE = 1, SHARE_STEPS = 4 /* per power of two */ };
+
+uint8_t marker_share_code(double share) {
+    if (share < 0x1p-60) {
+        return SHARE_NONE;
+    }
+    int code = UINT8_MAX + 1 - SHARE_STEPS; /* stands for 1/2 */
+    for (; share < 0.5; share *= 2) {
+        code -= SHARE_STEPS;
+    }
+    return (uint8_t)(code + min_of((int)((2 * share - 1) * SHARE_STEPS), SHARE_STEPS - 1));
+}
+
+double marker_share_of(uint8_t code) {
+    const double mantissa = 1 + (code % SHARE_STEPS + 0.5) / SHARE_STEPS;
+    const uint64_t power = UINT64_C(1) << code / SHARE_STEPS;
+    return code <= SHARE_NONE ? 0 : mantissa * (double)power / 0x1p64;
+}
+
 void marker_write_key(uint32_t index, char key_out[STORE_MARKER_KEY_BYTES]) {
     (void)snprintf(key_out, STORE_MARKER_KEY_BYTES, STORE_MARKER_PREFIX "%02" PRIu32,
                    index % STORE_LINKS_MAX);
@@ -59,7 +79,12 @@ void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]
                        marker->blocker);
     }
     const size_t length = strlen(text_out);
-    (void)snprintf(text_out + length, STORE_MARKER_BYTES - length, "/%" PRIx64, marker->origin);
+    if (marker->unavailable != 0) {
+        (void)snprintf(text_out + length, STORE_MARKER_BYTES - length, "/%" PRIx64 " %x",
+                       marker->origin, marker->unavailable);
+    } else {
+        (void)snprintf(text_out + length, STORE_MARKER_BYTES - length, "/%" PRIx64, marker->origin);
+    }
 }
 
 /* Further fields are ignored, so that a later release can add some. */
@@ -78,7 +103,12 @@ bool marker_read(const char *text, struct marker *marker_out) {
                                   .instance = (uint32_t)fields[INSTANCE],
                                   .digest = (uint32_t)fields[DIGEST],
                                   .is_clear = fields[CLEAR] != 0};
-    marker_out->origin = origin == NULL ? ORIGIN_UNNAMED : strtoull(origin + 1, NULL, 16);
+    marker_out->origin = ORIGIN_UNNAMED;
+    if (origin != nullptr) {
+        char *end;
+        marker_out->origin = strtoull(origin + 1, &end, 16);
+        marker_out->unavailable = (uint8_t)strtoul(end, nullptr, 16);
+    }
     if (count > PERCENT && fields[REPLICAS] <= HENGE_ROUTE_OWNERS_MAX && fields[PERCENT] <= 100) {
         marker_out->replicas = (uint8_t)fields[REPLICAS];
         marker_out->percent = (uint8_t)fields[PERCENT];

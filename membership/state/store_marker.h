@@ -2,7 +2,8 @@
  * introduces itself and reports its progress. Any thread.
  *
  *     henge.store.NN = ROLE NAME INSTANCE DIGEST CLEAR
- *                      [REPLICAS PERCENT [BLOCKER [MISSING [DISK STATE [EXTENT]]]]][/ORIGIN]
+ *                      [REPLICAS PERCENT [BLOCKER [MISSING [DISK STATE [EXTENT]]]]]
+ *                      [/ORIGIN [UNAVAILABLE]]
  *
  * The fields are hexadecimal numbers, and struct marker describes them. STATE has `standing` in
  * bits 0 to 2, `is_covered` in bit 3, `is_tidy` in bit 4, `haste` in bits 5 to 7, `checks` in bits
@@ -22,7 +23,7 @@ enum {
     /* The sizes of the longest texts, with their NULs. Each store reserves them in its node's
      * metadata (metadata_space.h), so raising one takes space from applications. */
     STORE_MARKER_KEY_BYTES = 15,
-    STORE_MARKER_BYTES = 104,
+    STORE_MARKER_BYTES = 107,
     STORE_ARRIVED_BYTES = 17,
     MARKER_NO_MAJORITY = UINT8_MAX, /* see `missing` */
     MARKER_HASTE_MAX = 7
@@ -57,6 +58,9 @@ struct marker {
     uint8_t replicas; /* 0: missing or invalid, so the store counts as having no data */
     uint8_t percent;  /* how much of its share of the current ring is complete, rounded down */
     uint32_t blocker; /* the low bits of the name hash of a dead holder that it waits for, or 0 */
+    /* With a blocker: its part of the keys that are unavailable for that reason, as a
+     * marker_share_code. 0: it does not say. */
+    uint8_t unavailable;
     /* How many holders are down and in neither ring, but count toward its majority.
      * MARKER_NO_MAJORITY: henge_transfers_sees_majority is false. */
     uint8_t missing;
@@ -99,6 +103,10 @@ static inline uint32_t marker_extent(const struct marker *marker) {
 static inline bool marker_is_refilling(const struct marker *marker) {
     return marker->is_newcomer && marker->standing == STANDING_DISCARDING;
 }
+
+/* Convert between a share of all keys and a code from 1 to 255, which is off by at most 1/8. */
+uint8_t marker_share_code(double share);
+double marker_share_of(uint8_t code);
 
 void marker_write_key(uint32_t index, char key_out[STORE_MARKER_KEY_BYTES]);
 void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]);

@@ -15,7 +15,8 @@ struct holdings holdings_of(struct memory *memory, struct schedule *schedule) {
 void holdings_deinit(struct holdings *holdings) {
     struct ranges *sets[] = {&holdings->owns[0],  &holdings->owns[1], &holdings->owned,
                              &holdings->complete, &holdings->stalled, &holdings->outdated,
-                             &holdings->stored,   &holdings->deleted, &holdings->provisional};
+                             &holdings->stored,   &holdings->deleted, &holdings->provisional,
+                             &holdings->unserved};
     for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++) {
         ranges_clear(sets[i], holdings->memory);
     }
@@ -60,7 +61,8 @@ bool holdings_assume_the_worst(struct holdings *holdings) {
 bool holdings_keep_only(struct holdings *holdings, const struct ranges *owned) {
     schedule_add(holdings->schedule, CHORE_PUBLISH);
     return ranges_intersect(&holdings->complete, holdings->memory, owned) &&
-           ranges_intersect(&holdings->stalled, holdings->memory, owned);
+           ranges_intersect(&holdings->stalled, holdings->memory, owned) &&
+           ranges_intersect(&holdings->unserved, holdings->memory, owned);
 }
 
 bool holdings_outdate(struct holdings *holdings, const struct ranges *ranges) {
@@ -95,8 +97,17 @@ void holdings_stall(struct holdings *holdings, struct range range) {
     (void)ranges_add(&holdings->stalled, holdings->memory, range);
 }
 
+void holdings_note_sources(struct holdings *holdings, struct range range, bool has_complete_copy) {
+    if (has_complete_copy) {
+        (void)ranges_remove(&holdings->unserved, holdings->memory, range);
+    } else {
+        (void)ranges_add(&holdings->unserved, holdings->memory, range);
+    }
+}
+
 static bool mark_complete(struct holdings *holdings, struct range range) {
     return ranges_remove(&holdings->stalled, holdings->memory, range) &&
+           ranges_remove(&holdings->unserved, holdings->memory, range) &&
            ranges_add(&holdings->complete, holdings->memory, range);
 }
 

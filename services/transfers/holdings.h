@@ -28,6 +28,7 @@ struct holdings {
     struct ranges complete;
     struct ranges stalled;  /* a fill is not enough: offers for these are fetched as handoffs */
     struct ranges outdated; /* their fills must start again, after a ring change */
+    struct ranges unserved; /* stalled, and no source had a complete copy when last asked */
     /* Taken over from a leaving owner while another one is still a current owner. Until that has
      * gone too, these are complete only under the same next owners (ownership.c). */
     struct ranges provisional;
@@ -62,6 +63,8 @@ void holdings_outdated_fills_cancelled(struct holdings *holdings);
 
 /* A holder of the range is down or silent. Running out of memory only delays the handoffs. */
 void holdings_stall(struct holdings *holdings, struct range range);
+/* The sources of a stalled range have answered. Running out of memory only skews a report. */
+void holdings_note_sources(struct holdings *holdings, struct range range, bool has_complete_copy);
 /* A fill has arrived. The range must be owned. */
 bool holdings_fill(struct holdings *holdings, struct range range);
 /* Witnesses have confirmed that the range, which must be owned, is still complete. */

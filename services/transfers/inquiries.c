@@ -215,6 +215,7 @@ static void evaluate(struct henge_transfers *transfers, struct inquiry *inquiry)
     if (inquiry->plan.is_degraded) {
         transfers->inquiries.blocker = tally.blocker->id;
         holdings_stall(&transfers->holdings, inquiry->plan.range);
+        holdings_note_sources(&transfers->holdings, inquiry->plan.range, tally.complete > 0);
     }
     inquiry->plan.has_quorum =
         transfers->disk.is_covered && tally.complete >= transfers->sources_needed;

@@ -105,7 +105,7 @@ static uint64_t choose(const struct henge_transfers *transfers, uint64_t announc
     return is_due && transfers->holdings.owns[HENGE_RING_NEXT].count > 0 ? next : announced;
 }
 
-/* Updates the marker's percent and blocker. Returns whether that alone is worth an announcement. */
+/* Updates the fields about missing ranges. Returns whether that alone is worth an announcement. */
 static bool mark_shortfall(const struct henge_transfers *transfers, struct shortfall shortfall,
                            struct marker *marker) {
     const struct marker before = *marker;
@@ -119,8 +119,9 @@ static bool mark_shortfall(const struct henge_transfers *transfers, struct short
         marker->percent = (uint8_t)min_of(marker->percent, (uint8_t)(100 - PROGRESS_STEP_PERCENT));
     }
     marker->blocker = shortfall.blocker != NULL ? (uint32_t)shortfall.blocker->id : 0;
+    marker->unavailable = marker->blocker != 0 ? marker_share_code(shortfall.unavailable) : 0;
     if ((marker->percent == 100) == (before.percent == 100) && marker->blocker == before.blocker) {
-        return marker->percent != before.percent &&
+        return (marker->percent != before.percent || marker->unavailable != before.unavailable) &&
                transfers->now_ns - transfers->announced.at_ns >=
                    PROGRESS_PAUSE_NS + members * ANNOUNCE_NS;
     }

@@ -435,6 +435,9 @@ void state_file_step(struct henge_transfers *transfers);
 struct shortfall {
     uint8_t percent; /* of the ranges in the current ring that are complete; 100 only if all are */
     const struct store_peer *blocker; /* a dead holder that the others wait for, or NULL */
+    /* Its part of the share of all keys that are unavailable because of dead holders. The parts of
+     * all members add up to that share. */
+    double unavailable;
 };
 struct shortfall shortfall_of(const struct henge_transfers *transfers);
 

@@ -7,7 +7,11 @@
 #include "henge/henge.h"
 #include "henge/transport.h"
 
-enum { HOSTS_MAX = 16, HOSTS_WAIT_MS = 120000 };
+#ifndef HOSTS_MAX
+#define HOSTS_MAX 16
+#endif
+
+enum { HOSTS_WAIT_MS = 120000 };
 
 struct host_datagram {
     int from, to;

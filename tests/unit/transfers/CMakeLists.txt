@@ -15,6 +15,11 @@ henge_unit_test(test_default_tokens TIER ci
 henge_unit_test(test_places TIER ci
     SOURCES test_places.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK transfers simulation)
+henge_unit_test(test_unavailable TIER ci SOURCES test_unavailable.c stores.c
+    LINK transfers simulation)
+# It needs more hosts than the object that the other tests share has.
+target_sources(test_unavailable PRIVATE ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
+target_compile_definitions(test_unavailable PRIVATE HOSTS_MAX=64)
 henge_unit_test(test_state_file TIER ci
     SOURCES test_state_file.c test_state_log.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK transfers simulation)

@@ -162,7 +162,7 @@ static void count_event(struct model_store *store, const struct henge_transfer_e
         store->sources_down_max = event->sources_down;
     }
     for (uint32_t i = 0; stores_options.has_quorum_writes && i < event->sources_count; i++) {
-        store->sources_seen |= 1U << host_in_slot(store, event->sources[i]);
+        store->sources_seen |= UINT64_C(1) << host_in_slot(store, event->sources[i]);
     }
 }
 
@@ -233,7 +233,8 @@ void stores_reset_counts(void) {
     for (int i = 0; i < HOSTS_MAX * STORES_PER_HOST; i++) {
         struct model_store *store = &stores[i / STORES_PER_HOST][i % STORES_PER_HOST];
         store->fetches = store->deletes = store->sources_down_max = 0;
-        store->discards = store->fetches_before_discard = store->sources_seen = 0;
+        store->discards = store->fetches_before_discard = 0;
+        store->sources_seen = 0;
     }
 }
 

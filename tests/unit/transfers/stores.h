@@ -19,7 +19,7 @@ struct model_store {
     bool serves_only_complete; /* other fetches that list only this store never arrive */
     uint32_t fetches, deletes, sources_down_max;
     uint32_t discards, fetches_before_discard; /* a discard is a DELETE of all keys */
-    uint32_t sources_seen;                     /* a bit for each host that a FETCH has listed */
+    uint64_t sources_seen;                     /* a bit for each host that a FETCH has listed */
 };
 
 extern struct model_store stores[HOSTS_MAX][STORES_PER_HOST];

@@ -148,9 +148,19 @@ Test(marker, shortest_and_longest_markers_are_read) {
     cr_expect_eq(strlen(text), STORE_MARKER_BYTES - 1, "this much is reserved");
     cr_assert(marker_read(text, &read));
     cr_expect(read.replicas == 8 && read.percent == 100 && read.blocker == UINT32_MAX);
-    cr_expect_eq(read.origin, UINT64_MAX);
+    cr_expect(read.origin == UINT64_MAX && read.unavailable == UINT8_MAX);
     cr_expect_eq(read.missing, MARKER_NO_MAJORITY);
     cr_expect(read.disk == UINT64_MAX && read.standing == STANDING_TRUSTED &&
               read.checks == UINT8_MAX && read.haste == MARKER_HASTE_MAX);
     cr_expect(read.is_covered && read.is_restored && read.is_tidy && read.extent == UINT32_MAX);
+}
+
+Test(marker, a_share_survives_its_code) {
+    cr_expect_eq(marker_share_of(marker_share_code(0)), 0);
+    cr_expect_neq(marker_share_code(0), 0);
+    for (int step = 0; step < 2000; step++) {
+        const double share = 1.0 / (1 + 0.01 * step * step * step);
+        const double ratio = marker_share_of(marker_share_code(share)) / share;
+        cr_assert(ratio >= 0.875 && ratio <= 1.125, "%g", share);
+    }
 }
