@@ -173,6 +173,8 @@ enum mutant {
     /* Data that has gone back in time; tests/unit/transfers/test_data_version.c. */
     MUTANT_DATA_VERSION_IGNORED,
     MUTANT_DATA_VERSION_KEPT,
+    MUTANT_DATA_ID_IGNORED,
+    MUTANT_DATABASE_STATE_LOST,
     /* Dead members that hold nothing; tests/unit/transfers/test_votes.c. */
     MUTANT_DEAD_JOINER_KEPT,
     MUTANT_JOINER_REMOVED_IN_OUTAGE,

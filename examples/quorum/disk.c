@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <sys/statvfs.h>
 #include <time.h>
 
@@ -227,19 +228,46 @@ void disk_erase_span(const struct disk *disk, MDB_txn *txn, struct span span) {
  * because a compacting copy resets it. */
 static MDB_val used_mark = {.mv_size = 1, .mv_data = ""};
 
-size_t disk_count(const struct disk *disk) {
+/* It too sorts before every record. Its value is the big-endian ID of the database. */
+static MDB_val id_key = {.mv_size = 2, .mv_data = "\0"};
+
+static bool has_entry(const struct disk *disk, MDB_txn *txn, MDB_val key) {
+    return find(disk, txn, key).size > 0;
+}
+
+static size_t count_records(const struct disk *disk, MDB_txn *txn) {
     MDB_stat stat;
-    MDB_txn *txn = begin(disk, MDB_RDONLY);
     check(mdb_stat(txn, disk->table, &stat));
-    const bool has_mark = find(disk, txn, used_mark).size > 0;
+    return stat.ms_entries - has_entry(disk, txn, used_mark) - has_entry(disk, txn, id_key);
+}
+
+size_t disk_count(const struct disk *disk) {
+    MDB_txn *txn = begin(disk, MDB_RDONLY);
+    const size_t count = count_records(disk, txn);
     mdb_txn_abort(txn);
-    return stat.ms_entries - has_mark;
+    return count;
 }
 
 bool disk_is_new(const struct disk *disk) {
-    MDB_stat stat;
-    check(mdb_env_stat(disk->env, &stat));
-    return stat.ms_entries == 0;
+    MDB_txn *txn = begin(disk, MDB_RDONLY);
+    const bool is_new = count_records(disk, txn) == 0 && !has_entry(disk, txn, used_mark);
+    mdb_txn_abort(txn);
+    return is_new;
+}
+
+uint64_t disk_identify(const struct disk *disk) {
+    MDB_txn *txn = disk_begin(disk);
+    const struct slice stored = find(disk, txn, id_key);
+    uint64_t id = 0;
+    if (stored.size == sizeof(id)) {
+        memcpy(&id, stored.bytes, sizeof(id));
+    }
+    while (id == 0) {
+        check(getentropy(&id, sizeof(id)) == 0 ? MDB_SUCCESS : errno);
+        check(mdb_put(txn, disk->table, &id_key, &(MDB_val){sizeof(id), &id}, 0));
+    }
+    disk_commit(txn);
+    return be64toh(id);
 }
 
 bool disk_is_foreign(const struct disk *disk) {
@@ -270,8 +298,8 @@ uint64_t disk_data_version(const struct disk *disk) {
     return version;
 }
 
-/* The version grows whatever the clock says. Following the clock also puts a new or restored
- * database ahead of the backups of its predecessor. */
+/* The version grows whatever the clock says. Following the clock also puts a restored database
+ * ahead of the backups that were made after it. */
 uint64_t disk_advance(const struct disk *disk, MDB_txn *txn) {
     const uint64_t previous = read_data_version(disk, txn);
     const uint64_t now_ms = (uint64_t)time(NULL) * 1000;

@@ -37,6 +37,9 @@ bool disk_is_new(const struct disk *disk);
 /* Returns whether another member was the last to use it. */
 bool disk_is_foreign(const struct disk *disk);
 
+/* Returns the random ID of the database. The first call chooses and commits it. */
+uint64_t disk_identify(const struct disk *disk);
+
 /* Returns a number that is lower in an older copy of the database: see disk_advance. */
 uint64_t disk_data_version(const struct disk *disk);
 

@@ -178,7 +178,7 @@ static struct henge_node *open_node(const struct henge_config *config,
     return node;
 }
 
-/* henge recognizes its own files, but cannot tell whose database lies next to them. */
+/* henge compares the database with its own files, so it cannot judge one in a new directory. */
 static void open_disk(struct store *store, const struct henge_config *config) {
     disk_open(&store->disk, config->data_dir, config->name);
     if (disk_is_foreign(&store->disk) && !store->is_restored) {
@@ -254,11 +254,10 @@ int main(int argc, char **argv) {
      * write. That choice is the operator's. */
     if (store.ending == DISK_REFUSED) {
         errx(EXIT_FAILURE,
-             "the data_dir %s is refused, for the reason above. It may have the only copy of "
-             "some writes, so do not erase it. After a name conflict, stop or rename one of the "
-             "two processes. If this member has newer data, put that back. Otherwise move it "
-             "aside and start with an empty one, or start with --restored to merge its keys, "
-             "including deleted ones",
+             "the data_dir %s is refused. The message above says why, and what each choice costs. "
+             "To start empty, move it aside; do not erase it, because it may have the only copy of "
+             "some writes. To start as restored, pass --restored. After a name conflict, stop or "
+             "rename one of the two processes",
              config.data_dir);
     }
     return EXIT_SUCCESS;

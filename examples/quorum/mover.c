@@ -19,8 +19,8 @@ struct henge_transfers *mover_create_transfers(const struct store *store) {
                                                     .is_empty = disk_is_new(&store->disk),
                                                     .is_restored = store->is_restored,
                                                     .has_quorum_writes = true,
-                                                    .data_version =
-                                                        disk_data_version(&store->disk)};
+                                                    .data_version = disk_data_version(&store->disk),
+                                                    .data_id = disk_identify(&store->disk)};
     struct henge_transfers *transfers;
     const enum henge_status status = henge_transfers_create(store->node, &options, &transfers);
     if (status == HENGE_CONFLICT) {

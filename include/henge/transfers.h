@@ -135,6 +135,12 @@ struct henge_transfers_options {
      * in time, and is refused unless is_empty or is_restored is set. 0: the engine has no such
      * number, and henge forgets the one that it has saved. */
     uint64_t data_version;
+    /* Identifies the database, and is 0 exactly if data_version is. Choose it at random whenever
+     * the database is created or cleared, or has none yet, and sync it there before you pass it.
+     * A database that this data_dir has not been used with is refused, unless is_empty or
+     * is_restored is set. One that returns after a start with is_empty counts as the disk that it
+     * was before. */
+    uint64_t data_id;
 };
 
 enum henge_transfer_event_type {
@@ -196,15 +202,16 @@ enum henge_transfers_state {
  * in one pair, and all transfers share another of 31 bytes. So one leaves 871 bytes in 62 pairs.
  *
  * HENGE_INVALID: an option is out of range, there is no data_dir although the store is not empty,
- * or has_quorum_writes lacks a setting. HENGE_CONFLICT: another node has transfers in data_dir,
- * that has only another member's state and is_restored is not set, data_version has gone back, or
- * an earlier run was HENGE_TRANSFERS_REFUSED; exit as for that. The call may first wait up to 5 s
- * for the join, to find out whether the node has to leave. HENGE_SYSTEM: data_dir cannot be read or
- * locked, or cannot be written to forget a data_version. The log explains any problem with a
+ * has_quorum_writes lacks a setting, or only one of data_id and data_version is set.
+ * HENGE_CONFLICT: another node has transfers in data_dir, that has only another member's state and
+ * is_restored is not set, data_id or data_version is refused, or an earlier run was
+ * HENGE_TRANSFERS_REFUSED; exit as for that. The call may first wait up to 5 s for the join, to
+ * find out whether the node has to leave. HENGE_SYSTEM: data_dir cannot be read or locked, or
+ * cannot be written to record a change of the database. The log explains any problem with a
  * setting or the directory. HENGE_FULL: the node has no capacity for another reader or
  * subscription, or its metadata lacks that space, and the log says how much. HENGE_UNSUPPORTED: the
  * state in data_dir is from a later release. HENGE_STOPPED, HENGE_NO_MEMORY.
- * [may block, for disk reads, and for the join and the leave before HENGE_CONFLICT] */
+ * [may block, for disk I/O, and for the join and the leave before HENGE_CONFLICT] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_transfers_create(struct henge_node *node, const struct henge_transfers_options *options,
                        struct henge_transfers **transfers_out);

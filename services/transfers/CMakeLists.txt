@@ -5,5 +5,5 @@ henge_room(transfers
         inquiries.c marker.c origin.c outgoing.c own_marker.c owners.c ownership.c peer_table.c progress.c
         ranges.c release.c report.c retirement.c roster.c settled.c shortfall.c source.c
         state_file.c state_format.c store_wire.c tidiness.c transfers.c verify.c vote_tally.c witness.c
-        disk_counter.c directory.c store_files.c state_log.c state_rows.c
+        database.c disk_counter.c directory.c store_files.c state_log.c state_rows.c
         fetch_sources.c last_scan.c quiet.c standby.c takeover.c)

@@ -44,6 +44,13 @@ static enum henge_status check_settings(const struct henge_config *config,
         CONDITION_REMEDY(refusal, "set ring.policy = storage on all members");
         return HENGE_INVALID;
     }
+    if ((options->data_id == 0) != (options->data_version == 0)) {
+        CONDITION_CAUSE(refusal, "the application passes only one of data_id and data_version, "
+                                 "but versions can be compared only within one database");
+        CONDITION_REMEDY(refusal,
+                         "pass both, or neither; a database without commits has version 1");
+        return HENGE_INVALID;
+    }
     return HENGE_OK;
 }
 

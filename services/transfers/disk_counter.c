@@ -6,27 +6,25 @@
  * only after this process has synced it. So whatever happens to the process or the machine, a
  * witness can have a higher value than the disk only if the disk has lost a synced write.
  *
- * That misses a database that is restored without henge's files. So the file also has the highest
- * data version that the engine has reported as durable, which the next start compares with the
- * engine's current one. Invariant: no crash leaves the file with a higher version than the data.
+ * That misses a database that is replaced without henge's files. So the file also has the mark of
+ * the engine's database, which the next start checks (database.c). Invariant: no crash leaves the
+ * file with a higher version than the data.
  *
  * The counter has its own file. Integers are little-endian:
  *
  *     4    "HCNT"
  *     u64  the counter
  *     for each disk that this store has witnessed: u64 name hash, u64 disk, u64 its counter
- *     if there is a data version: u64 0, u64 0, u64 the version
+ *     if there is a mark: u64 0, u64 the ID of the database, u64 its version
  *     u64  XXH3 (64 bits, seed 0) of all preceding bytes
  *
  * A release that has no data versions takes that record for an unknown member's, and drops it. */
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/min_max.h"
-#include "core/diagnostics/condition_text.h"
 #include "services/transfers/outgoing.h"
 #include "services/transfers/store_files.h"
 #include <errno.h>
-#include <inttypes.h>
 
 /* Within 10 s of a snapshot, the counter advances. Within 10 s more, five witnesses have it, and
  * within another 10 s they have saved it. */
@@ -40,52 +38,55 @@ enum { MAGIC = 0x544e4348 /* "HCNT" */, FIXED_BYTES = 20, RECORD_BYTES = 24 };
 
 static void put_record(struct bytes_writer *writer, uint64_t member, uint64_t disk,
                        uint64_t value) {
-    if (value != 0) {
-        bytes_put_u64(writer, member);
-        bytes_put_u64(writer, disk);
-        bytes_put_u64(writer, value);
-    }
+    bytes_put_u64(writer, member);
+    bytes_put_u64(writer, disk);
+    bytes_put_u64(writer, value);
 }
 
-static void encode(const struct peer_table *peers, uint64_t value, uint64_t data_version,
+static void encode(const struct peer_table *peers, uint64_t value, struct data_mark mark,
                    struct bytes_writer *writer) {
     bytes_put_u32(writer, MAGIC);
     bytes_put_u64(writer, value);
     for (uint32_t i = 0; i < peers->count; i++) {
         const struct store_peer *peer = peers->all[i];
-        put_record(writer, peer->id, peer->disk.id, peer->disk.counter);
+        if (peer->disk.counter != 0) {
+            put_record(writer, peer->id, peer->disk.id, peer->disk.counter);
+        }
     }
-    put_record(writer, 0, 0, data_version);
+    if (mark.id != 0) {
+        put_record(writer, 0, mark.id, mark.version);
+    }
     bytes_put_u64(writer, hash64(writer->start, bytes_written(writer)));
 }
 
-static uint64_t latest_data_version(const struct disk_counter *own) {
+static struct data_mark latest_mark(const struct disk_counter *own) {
     /* Relaxed: the engine has synced its data before it stores the number. */
     const uint64_t committed = atomic_load_explicit(&own->committed, memory_order_relaxed);
-    return max_of(committed, own->data_version);
+    return (struct data_mark){own->mark.id,
+                              own->mark.id == 0 ? 0 : max_of(committed, own->mark.version)};
 }
 
 static bool has_unsaved_changes(const struct disk_counter *own) {
-    return own->has_unsaved_reports || latest_data_version(own) != own->data_version;
+    return own->has_unsaved_reports || latest_mark(own).version != own->mark.version;
 }
 
 /* Returns whether the value is durable. */
 static bool save(struct henge_transfers *transfers, uint64_t value) {
     char suffix[STORE_SUFFIX_BYTES];
     const struct data_file file = store_file_of(transfers, ".counter", suffix);
-    const uint64_t data_version = latest_data_version(&transfers->counter);
+    const struct data_mark mark = latest_mark(&transfers->counter);
     const size_t size = FIXED_BYTES + ((size_t)transfers->peers.count + 1) * RECORD_BYTES;
     void *bytes = memory_alloc(&transfers->memory, size, HENGE_MEMORY_CORE);
     int reason = ENOMEM;
     if (bytes != NULL) {
         struct bytes_writer writer = bytes_writer_of(bytes, size);
-        encode(&transfers->peers, value, data_version, &writer);
+        encode(&transfers->peers, value, mark, &writer);
         reason = data_file_write(&file, bytes, bytes_written(&writer)) == HENGE_OK ? 0 : errno;
         memory_release(&transfers->memory, bytes, size, HENGE_MEMORY_CORE);
     }
     unsaved_files_note(&transfers->env->counters->unsaved, &transfers->counter.has_failed, reason);
     if (reason == 0) {
-        transfers->counter.data_version = data_version;
+        transfers->counter.mark = mark;
     }
     return reason == 0;
 }
@@ -102,8 +103,8 @@ static enum henge_status decode(struct henge_transfers *transfers,
         const uint64_t disk = bytes_get_u64(&reader);
         const uint64_t value = bytes_get_u64(&reader);
         struct store_peer *peer = peer_table_find(&transfers->peers, member);
-        if (member == 0 && disk == 0) {
-            transfers->counter.data_version = value;
+        if (member == 0) {
+            transfers->counter.mark = (struct data_mark){disk, value};
         } else if (peer != NULL) {
             witness_counter(peer, disk, value);
         }
@@ -135,7 +136,7 @@ static enum henge_status load(struct henge_transfers *transfers, bool reports_da
     return status == HENGE_SYSTEM || status == HENGE_NO_MEMORY ? status : HENGE_OK;
 }
 
-/* --- The data version --- */
+/* --- The mark of the database --- */
 
 void henge_transfers_committed(struct henge_transfers *transfers, uint64_t data_version) {
     _Atomic uint64_t *committed = &transfers->counter.committed;
@@ -146,42 +147,23 @@ void henge_transfers_committed(struct henge_transfers *transfers, uint64_t data_
     }
 }
 
-/* Returns whether this run's data versions continue those of the previous run. */
-static bool continues_data(const struct henge_transfers_options *options) {
-    return options->has_quorum_writes && options->data_version != 0 && !options->is_empty &&
-           !options->is_restored;
-}
-
-enum henge_status disk_counter_check_data(struct henge_transfers *transfers,
-                                          const struct henge_transfers_options *options) {
-    const enum henge_status status = continues_data(options) ? load(transfers, false) : HENGE_OK;
-    if (status != HENGE_OK || options->data_version >= transfers->counter.data_version ||
-        MUTANT(DATA_VERSION_IGNORED)) {
-        return status;
-    }
-    struct henge_condition_state refusal = {};
-    CONDITION_CAUSE(&refusal,
-                    "its data has gone back in time, from version %" PRIu64 " to %" PRIu64
-                    ", and may lack acknowledged writes. Nothing has been changed",
-                    transfers->counter.data_version, options->data_version);
-    CONDITION_REMEDY(&refusal,
-                     "put the newer data back, or lose the writes that only it has: either move "
-                     "this data aside and start empty, which recovers only what other members "
-                     "have, or start once as restored, which merges these keys but can bring "
-                     "deleted ones back");
-    directory_refuse(transfers, &refusal);
-    return HENGE_CONFLICT;
+enum henge_status disk_counter_peek(struct henge_transfers *transfers, struct data_mark *mark_out) {
+    const enum henge_status status = load(transfers, false);
+    *mark_out = transfers->counter.mark;
+    transfers->counter.mark = (struct data_mark){};
+    transfers->counter.saved = 0;
+    return status;
 }
 
 /* The engine may now number its data from the start, so this must be durable before it writes. */
-static enum henge_status forget_data_version(struct henge_transfers *transfers) {
-    transfers->counter.data_version = 0;
+static enum henge_status replace_mark(struct henge_transfers *transfers, uint64_t id) {
+    transfers->counter.mark = (struct data_mark){.id = id};
     if (MUTANT(DATA_VERSION_KEPT) || save(transfers, transfers->counter.saved)) {
         return HENGE_OK;
     }
     log_write(transfers->env->log, HENGE_LOG_ERROR,
-              "%s: cannot record in %s that the previous version of the data no longer applies. "
-              "Check the free space and the permissions, and start again in the same way",
+              "%s: cannot record in %s which database it now uses. Check the free space and the "
+              "permissions, and start again in the same way",
               transfers->env->config->name, transfers->env->config->data_dir);
     return HENGE_SYSTEM;
 }
@@ -190,10 +172,18 @@ static enum henge_status forget_data_version(struct henge_transfers *transfers) 
 
 enum henge_status disk_counter_load(struct henge_transfers *transfers,
                                     const struct henge_transfers_options *options) {
+    struct disk_counter *own = &transfers->counter;
+    const uint64_t id = data_mark_of(options).id;
     const enum henge_status status = load(transfers, options->has_quorum_writes);
-    return status == HENGE_OK && transfers->counter.data_version != 0 && !continues_data(options)
-               ? forget_data_version(transfers)
-               : status;
+    if (status != HENGE_OK || (own->mark.id == id && own->mark.version == 0)) {
+        return status;
+    }
+    if (!continues_data(options)) {
+        return replace_mark(transfers, id);
+    }
+    own->has_unsaved_reports = own->mark.id != id; /* files without an ID adopt this one */
+    own->mark.id = id;
+    return HENGE_OK;
 }
 
 void disk_counter_end(struct henge_transfers *transfers) {

@@ -270,6 +270,7 @@ static uint64_t disks_step(struct henge_transfers *transfers) {
     witness_step(transfers);
     const uint64_t next_ns = admission_step(transfers);
     disk_counter_step(transfers);
+    database_step(transfers);
     retirement_step(transfers);
     settled_step(transfers);
     /* The witnesses rely on the marker, so it must not get ahead of the file. */

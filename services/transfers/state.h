@@ -138,16 +138,26 @@ struct takeover {
     uint64_t give_up_ns;  /* when to pass on the operator's word about other members */
 };
 
+/* Identifies a state of the engine's database. 0: there is no such number. */
+struct data_mark {
+    uint64_t id, version;
+};
+
 /* disk_counter.c */
 struct disk_counter {
     uint64_t saved;         /* the disk has at least this value */
     uint64_t synced;        /* the same, once this process has made it durable; until then 0 */
     uint64_t outdated_disk; /* the identity under which a witness has seen a higher value, or 0 */
-    uint64_t data_version;  /* the engine's, as saved; 0: none */
+    struct data_mark mark;  /* with the version that is saved */
     _Atomic uint64_t committed; /* the highest that the engine has reported in this run */
     uint64_t sync_ns, report_ns;
     uint32_t reports; /* selects the next witness */
     bool has_unsaved_reports, has_failed;
+};
+
+/* database.c */
+struct database {
+    bool has_previous; /* NAME.store-ID.previous may exist */
 };
 
 /* directory.c */
@@ -310,6 +320,7 @@ struct henge_transfers {
     struct disk_check admission;
     struct takeover takeover;
     struct disk_counter counter;
+    struct database database;
     struct directory directory;
     struct retirement retirement;
     struct rings rings;

@@ -3,6 +3,7 @@
  *     NAME.store-ID           the state file: state_log.h and state_format.h
  *     NAME.store-ID.rings     whether that has every ring: core/storage/ring_tally.h
  *     NAME.store-ID.counter   with has_quorum_writes: disk_counter.c
+ *     NAME.store-ID.previous  and .replaced: the files of an earlier database (database.c)
  *     stores.lock             shared by the stores of one node: directory.c
  *
  * ID is eight hexadecimal digits, a hash of the store's role and name. Any thread. */
@@ -13,7 +14,7 @@
 #include "core/storage/data_file.h"
 #include "services/transfers/state.h"
 
-enum { STORE_SUFFIX_BYTES = 24 };
+enum { STORE_SUFFIX_BYTES = sizeof("store-01234567.previous") };
 
 /* The extension is "" for the state file. The result points to `suffix`. */
 struct data_file store_file_named(const struct henge_config *config, uint32_t role_id,

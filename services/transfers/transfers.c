@@ -175,7 +175,7 @@ static enum henge_status open(struct henge_transfers *transfers,
         status = attach(transfers, options);
     }
     if (status == HENGE_OK) {
-        status = disk_counter_check_data(transfers, options);
+        status = database_check(transfers, options);
     }
     if (status == HENGE_OK) {
         status = state_create(transfers, options);

@@ -36,6 +36,7 @@
  *     outgoing.c       builds datagrams
  *     witness.c        what has become of the other members' disks
  *     disk_counter.c   detects a disk that has gone back in time
+ *     database.c       ties the store's files to the engine's database
  *     takeover.c       when a new disk may speak for the data of its name
  *     roster.c         membership changes: who is up, restarted or evicted
  *     creation.c       to which store this member belongs
@@ -191,10 +192,8 @@ void witness_testify(struct henge_transfers *transfers, const struct store_peer 
                      const struct store_header *header, const struct store_entry *entry);
 
 /* disk_counter.c */
-/* Returns HENGE_CONFLICT, after reporting it, if the engine's data has gone back in time. Call this
- * before anything is written to data_dir. Otherwise it fails like disk_counter_load. */
-enum henge_status disk_counter_check_data(struct henge_transfers *transfers,
-                                          const struct henge_transfers_options *options);
+/* Reads only the saved mark, before the state file is loaded. Fails like disk_counter_load. */
+enum henge_status disk_counter_peek(struct henge_transfers *transfers, struct data_mark *mark_out);
 /* Call this after the state file has been loaded. Fails with HENGE_SYSTEM or HENGE_NO_MEMORY. */
 enum henge_status disk_counter_load(struct henge_transfers *transfers,
                                     const struct henge_transfers_options *options);
@@ -209,6 +208,24 @@ void disk_counter_end(struct henge_transfers *transfers);
 static inline bool has_gone_back(const struct henge_transfers *transfers) {
     return transfers->disk.id != 0 && transfers->counter.outdated_disk == transfers->disk.id;
 }
+
+static inline struct data_mark data_mark_of(const struct henge_transfers_options *options) {
+    return options->has_quorum_writes ? (struct data_mark){options->data_id, options->data_version}
+                                      : (struct data_mark){};
+}
+
+/* Returns whether the engine claims to have the data of an earlier run, and has marked it. */
+static inline bool continues_data(const struct henge_transfers_options *options) {
+    return data_mark_of(options).id != 0 && !options->is_empty && !options->is_restored;
+}
+
+/* database.c */
+/* Makes sure that the store's files are those of the engine's database. Call it before they are
+ * loaded. Returns HENGE_CONFLICT, after reporting it and with nothing changed, if there are none
+ * for it, or if it has gone back in time. Also fails with HENGE_SYSTEM or HENGE_NO_MEMORY. */
+enum henge_status database_check(struct henge_transfers *transfers,
+                                 const struct henge_transfers_options *options);
+void database_step(struct henge_transfers *transfers);
 
 /* takeover.c */
 enum reception { RECEPTION_UNDECIDED, RECEPTION_ACCEPTED, RECEPTION_REFILLED, RECEPTION_REFUSED };

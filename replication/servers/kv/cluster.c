@@ -21,9 +21,9 @@ enum {
 };
 
 static const char disk_refused[] =
-    "the cluster has gone on without this data, which may be outdated or have keys that were deleted "
-    "since; if this member has newer data, put that back; otherwise move the data_dir aside and start with an empty one, or, to merge its keys anyway, as "
-    "when it is a backup, create a file named 'restored' in it";
+    "this data is refused. The message above says why, and what each choice costs. To start empty, "
+    "move the data_dir aside; do not erase it, because it may have the only copy of some writes. "
+    "To start as restored, create a file named 'restored' in it";
 
 /* --- Ownership and timestamps --- */
 bool cluster_is_disk_accepted(const struct cluster *cluster) {
@@ -268,17 +268,24 @@ void cluster_changed(struct cluster *cluster) {
 /* A short settle_ms is safe, because members with different rings reject each other's requests.
  * A restore is declared by a file, since a setting would stay in effect for later starts. */
 static bool open_transfers(struct cluster *cluster, const char *directory, char *reason) {
+    if (!data_id_assign(&cluster->data_version, &cluster->store)) {
+        snprintf(
+            reason, HENGE_REASON_BYTES,
+            "the ID of the data cannot be written to kv.log; free some space, or check the disk");
+        return false;
+    }
     char restored[HENGE_PATH_BYTES + sizeof("/restored")];
     snprintf(restored, sizeof(restored), "%s/restored", directory);
-    const struct henge_transfers_options options = {.size_bytes = sizeof(options),
-                                                    .replicas = (uint32_t)cluster->copies,
-                                                    .fetches_max = TRANSFERS_MAX,
-                                                    .settle_ms = SETTLE_MS,
-                                                    .is_empty = store_is_new(&cluster->store),
-                                                    .has_quorum_writes = true,
-                                                    .is_restored = unlink(restored) == 0,
-                                                    .data_version =
-                                                        data_version_of(&cluster->store)};
+    const struct henge_transfers_options options = {
+        .size_bytes = sizeof(options),
+        .replicas = (uint32_t)cluster->copies,
+        .fetches_max = TRANSFERS_MAX,
+        .settle_ms = SETTLE_MS,
+        .is_empty = store_is_new(&cluster->store),
+        .has_quorum_writes = true,
+        .is_restored = unlink(restored) == 0,
+        .data_version = data_version_of(&cluster->store),
+        .data_id = data_id_of(&cluster->store.state.identity)};
     const enum henge_status status =
         henge_transfers_create(cluster->node, &options, &cluster->transfers);
     if (status == HENGE_CONFLICT) {

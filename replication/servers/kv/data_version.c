@@ -1,15 +1,29 @@
-/* data_version.c - a number that grows with the store's changes, so that henge can refuse kv.lmdb
- * and kv.log if they are restored without the rest of data_dir.
+/* data_version.c - an ID of the store, and a number that grows with its changes, so that henge can
+ * refuse kv.lmdb and kv.log if they are replaced without the rest of data_dir.
  *
- * It is part of the store's identity, which every version of kv preserves. It is raised at most
- * once a second, so under load it adds one small record to a batch that is being synced anyway. */
+ * Both are part of the store's identity, which every version of kv preserves. The number is raised
+ * at most once a second, so under load it adds one small record to a batch that is being synced
+ * anyway. */
 #include "base/min_max.h"
 #include "replication/servers/kv/kv.h"
 
 #include <endian.h>
 #include <string.h>
+#include <sys/random.h>
 
 static constexpr uint64_t INTERVAL_NS = 1'000'000'000;
+
+bool data_id_assign(struct data_version *version, struct store *store) {
+    struct store_identity identity = store->state.identity;
+    uint64_t random;
+    if (data_id_of(&identity) == 0 && getentropy(&random, sizeof(random)) == 0) {
+        identity.refill_epoch = random | DATA_ID_BIT;
+        (void)store_save(store, &identity);
+        store_commit(store, true);             /* a rollback removes it again */
+        version->batch = store->durable_batch; /* new files stay new */
+    }
+    return data_id_of(&store->state.identity) != 0;
+}
 
 /* Files without a version count as older than any that have one. */
 uint64_t data_version_of(const struct store *store) {
@@ -26,8 +40,8 @@ bool store_is_new(const struct store *store) {
     return store->state.bytes == 0 && !has_version(store);
 }
 
-/* The version grows whatever the clock says. Following the clock, in milliseconds, also puts new or
- * restored files ahead of the backups of their predecessors. */
+/* The version grows whatever the clock says. Following the clock, in milliseconds, also puts
+ * restored files ahead of the backups that were made after them. */
 static bool raise_version(struct store *store) {
     struct store_identity identity = store->state.identity;
     const uint64_t bytes = htole64(max_of(data_version_of(store) + 1, wall_ns() / 1'000'000));

@@ -24,8 +24,8 @@
  * - An older copy of both files, or of kv.log alone if no checkpoint has finished since it was
  *   made, unless henge detects it (docs/replication/guarantees.md, and data_version.c).
  * - A matching pair of files from another process or cluster that has never had a managed topology.
- *   Gossip mode and `henge topology init` accept its records, and a member that joins later
- *   discards them. */
+ *   `henge topology init` accepts its records, and a member that joins later discards them.
+ *   Gossip mode accepts them only in a data_dir that has no other files of henge's. */
 #include "replication/servers/kv/tree.h"
 
 #include "replication/servers/frontend/support/log.h"

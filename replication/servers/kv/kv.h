@@ -64,14 +64,24 @@ void record_append(struct buffer *out, uint64_t time, uint64_t writer, struct sl
                    struct slice value);
 
 struct store_identity {
-    uint64_t disk_id, refill_epoch; /* as in struct henge_storage_state */
-    bool is_managed;                /* the data belongs to a managed topology */
+    /* As in struct henge_storage_state. The files have no space for another field, so until the
+     * first refill, refill_epoch may instead hold the data ID of gossip mode: see data_id_of. */
+    uint64_t disk_id, refill_epoch;
+    bool is_managed;         /* the data belongs to a managed topology */
     bool uses_slots;         /* it is indexed by slot_hash; fixed when the files are created */
     uint8_t data_version[6]; /* little-endian; 0 until data_version.c has set it */
     /* The `unused` words of struct henge_storage_state. The files keep them apart from the other
      * fields, where earlier versions of kv ignore them. */
     uint64_t words[2];
 };
+
+/* Every data ID has this bit, which no epoch reaches. */
+static constexpr uint64_t DATA_ID_BIT = UINT64_C(1) << 63;
+
+/* Returns 0 if the files have none. */
+static inline uint64_t data_id_of(const struct store_identity *identity) {
+    return (identity->refill_epoch & DATA_ID_BIT) != 0 ? identity->refill_epoch : 0;
+}
 
 /* Committed together with the records. */
 struct store_state {
@@ -322,13 +332,15 @@ struct tombstones {
 
 enum { OPERATION_BUCKETS = 4096 };
 
-/* --- data_version.c: lets henge refuse an older copy of the files, in gossip mode --- */
+/* --- data_version.c: lets henge refuse older or foreign files, in gossip mode --- */
 struct data_version {
     uint64_t batch;     /* of the store: the current version covers it, and is durable with it */
     uint64_t rollbacks; /* store.rollbacks at the last turn */
     uint64_t due_ns;    /* when it may be raised again */
 };
 
+/* Durably gives the files a random ID, unless they have one. Returns false if that fails. */
+bool data_id_assign(struct data_version *version, struct store *store);
 uint64_t data_version_of(const struct store *store);
 /* A version distinguishes a member that happens to have no keys from one that has lost them. */
 bool store_is_new(const struct store *store);

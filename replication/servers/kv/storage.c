@@ -214,7 +214,7 @@ static bool remove_record(struct storage *storage, const struct henge_record *re
 static bool save_state(struct storage *storage, const struct henge_storage_state *state) {
     struct store_identity identity = storage->store->state.identity;
     identity.disk_id = state->disk_id; /* the files have no space for the other fields */
-    identity.refill_epoch = state->refill_epoch;
+    identity.refill_epoch = state->refill_epoch != 0 ? state->refill_epoch : data_id_of(&identity);
     memcpy(identity.words, state->unused, sizeof(identity.words));
     return store_save(storage->store, &identity);
 }
@@ -357,11 +357,12 @@ struct henge_storage storage_open(struct storage *storage, struct store *store) 
         files_check(worker_open(storage->copier, &storage->write, disk_wake_fd(store->disk)));
     }
     const struct store_identity *identity = &store->state.identity;
+    const uint64_t refill_epoch = data_id_of(identity) != 0 ? 0 : identity->refill_epoch;
     /* kv always has one shard, so the store does not record that. */
     return (struct henge_storage){.size_bytes = sizeof(struct henge_storage),
                                   .context = storage,
                                   .state = {.disk_id = identity->disk_id,
-                                            .refill_epoch = identity->refill_epoch,
+                                            .refill_epoch = refill_epoch,
                                             .shards = identity->disk_id != 0,
                                             .unused = {identity->words[0], identity->words[1]}},
                                   .get = get,

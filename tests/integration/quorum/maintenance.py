@@ -179,8 +179,8 @@ def check_lost_majority(members):
 
 
 def check_old_database(members):
-    """A backup of only the database is refused, and so is another member's newer one. A compacted
-    copy of the current one is not."""
+    """A backup of only the database is refused, and so is a newer one of another member or
+    another store. A compacted copy of the current one is not."""
     member = members[0]
     database = f"{member.name}/data.mdb"
     member.stop(signal.SIGTERM)
@@ -200,9 +200,46 @@ def check_old_database(members):
     members[1].start()
     member.start()
     assert member.wait() == 1 and "belongs to another member" in member.log()
+    shutil.copy(namesake_database(member), database)
+    member.start()
+    assert member.wait() == 1 and "not the one that it last ran with" in member.log()
     shutil.copy("compacted/data.mdb", database)
     member.start()
     settle(members)
+
+
+def namesake_database(member):
+    """Returns the database of a member with the same name, in another store."""
+    os.rename(member.name, "own")
+    settings = member.settings
+    member.settings = settings | {"LABEL": "staging", "JOIN": None, "TOPOLOGY_INIT_MEMBERS": 1}
+    member.start()
+    member.await_ready()
+    member.stop(signal.SIGTERM)
+    member.settings = settings
+    os.rename(member.name, "staging")
+    os.rename("own", member.name)
+    return "staging/data.mdb"
+
+
+def check_misplaced_databases(members):
+    """Two members start without their databases, which alone have the last write."""
+    behind, *emptied = members
+    behind.stop(signal.SIGTERM)
+    until(lambda: request(emptied[0].host, "PUT", "misplaced", b"new")[0] != 200 and "cannot write")
+    for member in emptied:
+        member.stop(signal.SIGTERM)
+        os.rename(f"{member.name}/data.mdb", f"{member.name}.mdb")
+    for member in members:
+        member.start()
+    until(lambda: "disks_missing" not in behind.henge("status").stdout and "no disks_missing")
+    for member in emptied:
+        member.stop(signal.SIGTERM)
+        os.rename(f"{member.name}.mdb", f"{member.name}/data.mdb")
+        member.start()
+    settle(members)
+    until(lambda: request(behind.host, "GET", "misplaced") != (200, b"new") and "the write is lost")
+    until(lambda: request(behind.host, "DELETE", "misplaced")[0] != 200 and "cannot delete")
 
 
 def compact(source, target):
@@ -267,6 +304,7 @@ def main():
     assert "only 2 would remain" in members[0].henge("drain").stderr
     check_lost_majority(members[:3])
     check_old_database(members[:3])
+    check_misplaced_databases(members[:3])
     for member in members[3:]:
         member.start()
     settle(members)

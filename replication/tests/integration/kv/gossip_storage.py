@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """gossip_storage.py PROGRAM: in gossip mode, a disk stays complete across a restart,
 one that was evicted is refused until the operator overrides that, and an empty one has no vote.
-Data files that are restored without the rest of data_dir are refused."""
+Data files that are restored without the rest of data_dir are refused, as are another store's.
+The real ones are accepted after a start without them."""
 import os
-import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 from pathlib import Path
@@ -14,6 +15,7 @@ from replication.tests.harness.kv import KvCluster  # noqa: E402
 from tests.harness.waiting import until  # noqa: E402
 
 GOSSIP = {"TOPOLOGY_STORE": None, "TOPOLOGY_INIT_MEMBERS": 0, "SUSPICION_TOLERANCE_MS": 2000}
+DATA_FILES = "kv.lmdb", "kv.log"
 
 
 def await_condition(member, name):
@@ -40,8 +42,8 @@ def old_disks(program, directory):
         until(lambda: survivor.henge("evict", down.name).stderr)
         cluster.add("new", down.zone).start()
         cluster.settle()
-        down.expect_refusal("gone on without")
-        down.expect_refusal("gone on without")  # the refusal is saved
+        down.expect_refusal("this data is refused")
+        down.expect_refusal("this data is refused")  # the refusal is saved
         declaration = Path(down.directory) / "restored"
         declaration.touch()
         down.start()
@@ -101,12 +103,12 @@ def two_lost_disks(program, directory):
         emptied[0].ask.check(values)
 
 
-def old_data_files(program, directory):
-    def copy_files(source, target):
-        os.makedirs(target, exist_ok=True)
-        for name in "kv.lmdb", "kv.log":
-            shutil.copy(f"{source}/{name}", target)
+def copy_files(source, target):
+    os.makedirs(target, exist_ok=True)
+    subprocess.run(["cp", *(f"{source}/{name}" for name in DATA_FILES), target], check=True)
 
+
+def old_data_files(program, directory):
     with KvCluster(program, directory, **GOSSIP) as cluster:
         first, down, restored = cluster.members
         down.kill()  # so every acknowledged write is on the other two
@@ -122,6 +124,51 @@ def old_data_files(program, directory):
         until(lambda: (reply := first.ask("get", "key")) != "new" and f"the key is {reply}")
 
 
-for scenario in (old_disks, empty_disk, no_keys, two_lost_disks, old_data_files):
+def foreign_data_files(program, directory):
+    """The other store has the same names, and its files have the higher version."""
+    for name in "production", "staging":
+        os.mkdir(f"{directory}/{name}")
+    with KvCluster(program, f"{directory}/production", **GOSSIP) as production:
+        member = production.members[0]
+        member.ask.write({"key": "production"})
+        member.stop(signal.SIGINT)
+        copy_files(member.directory, f"{directory}/own")
+        with KvCluster(program, f"{directory}/staging", **GOSSIP) as staging:
+            namesake = staging.members[0]
+            namesake.ask.write({"key": "staging"})
+            namesake.stop(signal.SIGINT)
+            copy_files(namesake.directory, member.directory)
+        member.expect_refusal("not the one that it last ran with")
+        copy_files(f"{directory}/own", member.directory)
+        member.start()
+        member.ask.check({"key": "production"})
+
+
+def misplaced_data_files(program, directory):
+    """Only the two members that start without their files have the last write."""
+    with KvCluster(program, directory, controlled=True, **GOSSIP) as cluster:
+        behind, *emptied = cluster.members
+        behind.ask.write({"key": "old"})
+        behind.stop(signal.SIGINT)
+        until(lambda: emptied[0].ask("set", "key", "new") != "OK" and "the write fails")
+        for member in emptied:
+            member.stop(signal.SIGINT)
+            copy_files(member.directory, f"{directory}/{member.name}-files")
+            for name in DATA_FILES:
+                os.remove(f"{member.directory}/{name}")
+        for member in cluster.members:
+            member.spawn()
+        behind.read_address()
+        await_condition(behind, "disks_missing")
+        for member in emptied:
+            member.kill()
+            copy_files(f"{directory}/{member.name}-files", member.directory)
+        cluster.restart(emptied)
+        behind.connect()
+        behind.ask.check({"key": "new"})
+
+
+for scenario in (old_disks, empty_disk, no_keys, two_lost_disks, old_data_files,
+                 foreign_data_files, misplaced_data_files):
     with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
         scenario(os.path.abspath(sys.argv[1]), scratch)

@@ -99,3 +99,9 @@ int64_t inspect_log_overhead(const struct henge_transfers *transfers) {
     store_file_release(&memory, &content);
     return has_image ? (int64_t)data_file_size(&file) - (int64_t)content.size : 0;
 }
+
+int64_t inspect_replaced_bytes(const struct henge_transfers *transfers) {
+    char suffix[STORE_SUFFIX_BYTES];
+    const struct data_file file = store_file_of(transfers, ".replaced", suffix);
+    return (int64_t)data_file_size(&file);
+}

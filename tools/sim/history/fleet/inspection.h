@@ -31,6 +31,8 @@ bool inspect_is_removal_too_costly(const struct henge_node *node);
 uint32_t inspect_missing_holders(const struct henge_transfers *transfers);
 /* Returns the size of the state file minus that of its image, which may be the larger one. */
 int64_t inspect_log_overhead(const struct henge_transfers *transfers);
+/* Returns the size of the copy that is kept for an earlier database. */
+int64_t inspect_replaced_bytes(const struct henge_transfers *transfers);
 bool inspect_has_left(const struct henge_node *node);
 /* Changes whenever NAME.owners has to be written. */
 uint64_t inspect_saved_digest(const struct henge_node *node);

@@ -207,7 +207,8 @@ static void open_transfers(struct engine *engine) {
                                                     .has_quorum_writes =
                                                         engine->options.declares_quorum,
                                                     .is_restored = is_restored,
-                                                    .data_version = engine->version};
+                                                    .data_version = engine->version,
+                                                    .data_id = engine->data_id};
     const enum henge_status status =
         henge_transfers_create(engine->machine->node, &options, &engine->transfers);
     ASSERT(status == HENGE_OK || status == HENGE_CONFLICT ||
@@ -264,7 +265,7 @@ uint64_t engine_poll(struct machine *machine) {
 struct engine *engine_start(struct machine *machine, const struct engine_options *options) {
     struct engine *engine = sim_zeroed(1, sizeof(*engine));
     FILE *file = open_rows(machine, "rbe");
-    struct database database = {.version = 1};
+    struct database database = {.id = options->seed | 1, .version = 1};
     *engine = (struct engine){.machine = machine,
                               .random = random_of_seed(options->seed),
                               .due_ns = UINT64_MAX,
@@ -275,6 +276,7 @@ struct engine *engine_start(struct machine *machine, const struct engine_options
         ASSERT(count == 1);
         fclose(file);
     }
+    engine->data_id = database.id;
     engine->version = database.version;
     memcpy(engine->rows, database.rows, sizeof(engine->rows));
     const enum henge_status status = henge_events_subscribe(
@@ -288,7 +290,7 @@ struct engine *engine_start(struct machine *machine, const struct engine_options
 }
 
 struct database engine_database(const struct engine *engine) {
-    struct database database = {.version = engine->version};
+    struct database database = {.id = engine->data_id, .version = engine->version};
     memcpy(database.rows, engine->rows, sizeof(database.rows));
     return database;
 }

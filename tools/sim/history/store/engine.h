@@ -34,7 +34,7 @@ struct engine_options {
 
 /* The engine's only file. */
 struct database {
-    uint64_t version; /* for henge_transfers_committed */
+    uint64_t id, version; /* data_id and data_version */
     struct row rows[STORE_KEYS];
 };
 
@@ -53,7 +53,7 @@ struct engine {
     uint64_t due_ns;                   /* of the transfers, or of their creation */
     uint32_t fetches_count;
     struct fetch fetches[ENGINE_FETCHES_MAX];
-    uint64_t version;
+    uint64_t data_id, version;
     struct row rows[STORE_KEYS];
     uint64_t doomed;   /* the keys that a DELETE has yet to erase, as bits */
     uint64_t erase_ns; /* when the next of them is due */

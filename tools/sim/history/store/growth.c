@@ -9,12 +9,15 @@ enum { FORMER_MEMBER_BYTES = 96, PATIENCE = 120 /* in periods, of which keep_ms 
 enum { WHOLE_RING_MEMBERS = 3, SPLIT_RING_BYTES = 256 };
 
 /* A disk that was restored under a new name also has its previous owner's files, set aside. The
- * state file counts with the size of its image, since its log also has superseded rows. */
+ * state file counts with the size of its image, since its log also has superseded rows. The
+ * copy for an earlier database never grows. */
 static size_t saved_bytes(const struct server *server) {
     char own[HENGE_NAME_BYTES + sizeof(".store-")];
     snprintf(own, sizeof(own), "%s.store-", server->machine.name);
     const struct engine *engine = engine_of(server);
-    const int64_t overhead = engine_is_open(engine) ? inspect_log_overhead(engine->transfers) : 0;
+    const int64_t overhead = engine_is_open(engine) ? inspect_log_overhead(engine->transfers) +
+                                                          inspect_replaced_bytes(engine->transfers)
+                                                    : 0;
     return (size_t)((int64_t)directory_bytes(server->machine.data_dir, own) - overhead);
 }
 
