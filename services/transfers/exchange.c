@@ -98,6 +98,9 @@ static void take_offer(struct henge_transfers *transfers, struct store_peer *pee
         }
     }
     ranges_clear(&parts, memory);
+    if (disk_is_refilling(&transfers->disk)) {
+        return; /* the offer stays open until the takeover: see fetch_arrived */
+    }
     source_repeat_receipt(&peer->source, memory, range);
     (void)ranges_add_part(&parts, memory, range, &transfers->holdings.complete);
     (void)ranges_add_part(&parts, memory, range, &transfers->holdings.stalled);

@@ -315,7 +315,9 @@ bool fetch_arrived(struct henge_transfers *transfers, struct fetch *fetch) {
             continue;
         }
         peer_table_touch(&transfers->peers, peer);
-        if (!source_arrived(&peer->source, memory, plan->range) ||
+        /* A disk that is refilling goes on missing writes, so its sources get no receipt yet. */
+        if ((!disk_is_refilling(&transfers->disk) &&
+             !source_arrived(&peer->source, memory, plan->range)) ||
             !peer_table_remove_holds(&transfers->peers, peer, plan->range)) {
             return false;
         }

@@ -69,6 +69,25 @@ Test(takeover, until_then_its_predecessor_can_return_with_its_ranges) {
     cr_expect_eq(stores[LAST][0].discards, 0);
 }
 
+/* Members of 0.8.0 do not renew their offers after a takeover, so those must still be open. */
+Test(takeover, a_replacement_sends_no_receipt_while_it_rejects_writes) {
+    form(3);
+    stores_stop(2);
+    start_unmounted(2, 0);
+    stores[2][0].is_stuck = true;
+    run(5 * SECOND);
+    const struct henge_transfers *source = stores[0][0].transfers;
+    const struct ranges *debt = &peer_table_find(&source->peers, hash64_text("h2"))->debt;
+    cr_assert_eq(henge_transfers_arrived(stores[2][0].transfers, 1), HENGE_OK);
+    run(10 * SECOND);
+    expect_no_service(2);
+    cr_expect(ranges_include(debt, &source->holdings.owned));
+    stores_stop(2);
+    start_with_disk(2, 0);
+    expect_all_complete(3);
+    cr_expect_eq(debt->count, 0);
+}
+
 Test(takeover, a_replacement_that_restarts_deletes_what_it_has_fetched) {
     form(MEMBERS);
     stores_stop(LAST);
