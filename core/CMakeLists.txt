@@ -21,7 +21,7 @@ henge_room(runtime
         health/conditions.c health/down_members.c health/health_report.c
         health/condition_releases.c health/condition_stops.c health/stop_facts.c
         health/condition_keys.c health/condition_secrets.c health/missing_holders.c
-        health/zone_balance.c
+        health/condition_stores.c health/zone_balance.c
         managed/api/primary.c managed/health/condition_epochs.c managed/health/condition_faults.c
         managed/faults/fault_detector.c managed/faults/link_report.c managed/faults/link_tally.c
         managed/faults/probe_evidence.c managed/faults/stalls.c managed/faults/suppression.c
@@ -39,6 +39,7 @@ henge_room(runtime
         diagnostics/address_watch.c diagnostics/node_log.c
         discovery/resolve.c discovery/seed_query.c discovery/seed_source.c discovery/seed_srv.c
         storage/data_file.c storage/installed_file.c storage/key_set.c storage/keys_file.c
+        storage/stores_file.c
         storage/node_files.c storage/owners_file.c storage/placement_file.c
         storage/ring_tally.c
         threads/affinity.c threads/priority.c threads/app_loop.c threads/starvation.c threads/thread.c

@@ -30,7 +30,7 @@ henge_room(membership
         protocol/lifecycle/place.c protocol/lifecycle/predecessors.c
         protocol/lifecycle/release_check.c
         protocol/lifecycle/resumption.c protocol/lifecycle/seed_locator.c protocol/lifecycle/seeds.c
-        protocol/lifecycle/succession.c
+        protocol/lifecycle/store_check.c protocol/lifecycle/succession.c
         protocol/liveness/challenge.c
         protocol/liveness/flap_damping.c
         protocol/liveness/load_shedding.c protocol/liveness/member_check.c
@@ -49,7 +49,7 @@ henge_room(membership
         state/forgetting.c state/installed_ring.c state/isolation.c state/leave_proof.c state/member_interning.c
         state/merge.c state/missing.c state/node_state.c state/owner_list.c
         state/precedence.c state/record.c state/record_marks.c
-        state/record_pool.c state/reporter_limits.c state/store_marker.c state/suspicion.c
+        state/record_pool.c state/reporter_limits.c state/store_ids.c state/store_marker.c state/suspicion.c
         state/suspicion_scan.c state/table.c state/targets.c
         state/tombstones.c state/topology_blob.c
         wire/byte_delta.c wire/owners_wire.c wire/probe_wire.c wire/ring_wire.c wire/wire.c

@@ -42,6 +42,14 @@ const struct cluster_merge *membership_last_merge(const struct membership *membe
     return &membership->state.last_merge;
 }
 
+const struct store_ids *membership_stores(const struct membership *membership) {
+    return &membership->state.stores;
+}
+
+const struct store_conflict *membership_store_conflict(const struct membership *membership) {
+    return &membership->store_check.conflict;
+}
+
 const struct refusals *membership_refusals(const struct membership *membership) {
     return membership->release_check.refusals;
 }

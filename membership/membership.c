@@ -30,6 +30,8 @@ struct membership *membership_create(const struct membership_settings *settings,
     broadcasts_init(&membership->broadcasts, state);
     join_init(&membership->join, memory);
     membership->release_check.is_first_start = settings->is_first_start;
+    state->stores = settings->stores != NULL ? *settings->stores : (struct store_ids){};
+    state->awaits_store = state->stores.is_restorable;
     lazy_push_init(&membership->lazy_push);
     membership->eviction_notice.send_ns = TIME_NEVER;
     partition_healing_init(&membership->partition_healing, memory);
@@ -366,12 +368,17 @@ enum henge_status membership_evict(struct membership *membership, uint32_t slot,
                      .status = HENGE_LEFT},
         .proof = {.kind = PROOF_EVICTED, .evictor = membership->state.name_hash}};
     struct henge_address address = member->record->address;
+    const bool may_notify =
+        member->status < HENGE_DEAD || !node_state_trusts_only_seeds(&membership->state);
     const struct merge_result result = membership_merge(membership, &eviction, MERGE_COMMAND);
     if (result.outcome != MERGE_CHANGED) {
         return result.outcome == MERGE_REFUSED ? HENGE_NO_MEMORY : HENGE_NOT_FOUND;
     }
     membership->state.counters.evictions++;
-    eviction_notice_start(&membership->eviction_notice, &membership->state, &eviction, &address);
+    if (may_notify) {
+        eviction_notice_start(&membership->eviction_notice, &membership->state, &eviction,
+                              &address);
+    }
     return HENGE_OK;
 }
 

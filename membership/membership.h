@@ -119,8 +119,9 @@ const char *membership_verify_owners(const struct membership *membership);
 /* Call this when the ring's source has changed. With `is_placed`, the observer's is_placed_owner
  * names the owners from now on. O(members). */
 void membership_owners_changed(struct membership *membership, bool is_placed);
-/* The application has created transfers, so no dead owner may be forgotten any more. */
-void membership_back_transfers(struct membership *membership);
+/* The application has created transfers, so no dead owner may be forgotten any more. With
+ * `is_restored`, the node ignores saved addresses, and takes its store from its seeds. */
+void membership_back_transfers(struct membership *membership, bool is_restored);
 /* Adds a member from a saved list, unless this node knows better. Returns false if out of
  * memory. */
 bool membership_restore_missing(struct membership *membership, const struct missing_member *member,
@@ -326,6 +327,8 @@ void membership_slots_free(struct membership *membership);
 
 void membership_diagnose(const struct membership *membership, struct diagnosis *diagnosis_out);
 const struct cluster_merge *membership_last_merge(const struct membership *membership);
+const struct store_ids *membership_stores(const struct membership *membership);
+const struct store_conflict *membership_store_conflict(const struct membership *membership);
 /* NULL if there has been none. */
 const struct refusals *membership_refusals(const struct membership *membership);
 /* The member because of whose release this node has withdrawn, or NULL. */

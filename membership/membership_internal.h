@@ -47,6 +47,7 @@
 #include "membership/protocol/liveness/slow_reports.h"
 #include "membership/protocol/exchange/snapshot.h"
 #include "membership/protocol/liveness/stale_peer_check.h"
+#include "membership/protocol/lifecycle/store_check.h"
 #include "membership/protocol/liveness/suspicion_check.h"
 #include "membership/protocol/placement/topology_spread.h"
 #include "membership/state/precedence.h"
@@ -100,6 +101,7 @@ struct membership {
     struct ring_spread ring_spread;
     struct seed_locator seed_locator;
     struct slow_reports slow_reports;
+    struct store_check store_check;
     struct identity_queries identity_queries;
     struct suspicion_check suspicion_check;
     struct topology_spread *topology; /* NULL until it is needed */

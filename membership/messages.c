@@ -482,6 +482,9 @@ void membership_receive(struct membership *membership, const uint8_t *message, s
         receive_locate(membership, &incoming);
         return;
     }
+    if (!store_check_admits(&membership->store_check, state, &membership->join, &incoming)) {
+        return;
+    }
     const bool is_join = type == MESSAGE_JOIN || type == MESSAGE_JOIN_REPLY;
     const bool is_identity = type == MESSAGE_IDENTITY_QUERY || type == MESSAGE_IDENTITY_REPLY;
     /* A message under this node's own name is either an echo or from another process with that

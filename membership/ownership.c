@@ -63,7 +63,10 @@ void membership_owners_changed(struct membership *membership, bool is_placed) {
     owners_source_changed(membership->owners, is_placed);
 }
 
-void membership_back_transfers(struct membership *membership) {
+void membership_back_transfers(struct membership *membership, bool is_restored) {
+    membership->state.awaits_store = false;
+    membership->state.stores.is_copy |= is_restored;
+    membership->store_check.is_restored |= is_restored;
     owners_back_transfers(membership->owners);
 }
 

@@ -131,10 +131,21 @@ static void step_names(struct membership *membership) {
     }
 }
 
+/* Once a copy misses no member, its saved peers are the last addresses of the original. */
+static void detach_copy(struct membership *membership) {
+    struct node_state *state = &membership->state;
+    if (state->stores.is_copy && owners_are_informed(membership->owners) &&
+        state->table.statuses[HENGE_DEAD] == 0 && missing_count(&state->owners->missing) == 0) {
+        partition_healing_forget_all(&membership->partition_healing);
+        state->stores.is_copy = false;
+    }
+}
+
 static void heal_partitions(struct membership *membership) {
     struct node_state *state = &membership->state;
     const struct seeds *seeds = &membership->join.seeds;
     struct healing_contact contact;
+    detach_copy(membership);
     while (partition_healing_next(&membership->partition_healing, state, seeds, &contact)) {
         if (contact.death.liveness.generation != 0) {
             (void)message_send_update(state, &contact.death, &contact.address);
@@ -171,6 +182,7 @@ void membership_step(struct membership *membership, uint64_t now_ns, uint64_t wa
     }
     forget_members(membership);
     own_record_step(membership);
+    store_check_step(&membership->store_check, state, &membership->join);
     step_join(membership);
     leave_step(&membership->leave, state);
     eviction_notice_step(&membership->eviction_notice, state);
@@ -207,6 +219,7 @@ uint64_t membership_deadline(const struct membership *membership) {
         stream_payloads_deadline(&membership->anti_entropy.pulls.payloads),
         own_record_deadline(membership),
         join_deadline(&membership->join),
+        store_check_deadline(&membership->store_check, &membership->join),
         leave_deadline(&membership->leave),
         membership->eviction_notice.send_ns,
         name_conflict_deadline(&membership->name_conflict),
@@ -228,7 +241,8 @@ uint64_t membership_deadline(const struct membership *membership) {
         is_gone ? TIME_NEVER : lazy_push_deadline(&membership->lazy_push, &membership->state),
         is_gone ? TIME_NEVER : anti_entropy_deadline(&membership->anti_entropy, &membership->state),
         is_gone ? TIME_NEVER : broadcast_deadline(&membership->broadcasts),
-        is_gone ? TIME_NEVER : partition_healing_deadline(&membership->partition_healing),
+        is_gone ? TIME_NEVER
+                : partition_healing_deadline(&membership->partition_healing, &membership->state),
         is_gone ? TIME_NEVER : ring_spread_deadline(&membership->ring_spread),
         is_gone || membership->topology == NULL ? TIME_NEVER
                                                 : topology_spread_deadline(membership->topology),

@@ -101,6 +101,7 @@ void maintenance_collect(struct henge_node *node, struct node_facts *facts) {
     facts->is_draining = membership_departure(gossip->membership).is_draining;
     facts->has_withdrawn = membership_departure(gossip->membership).has_withdrawn;
     facts->tokens = tokens_of(gossip);
+    facts->stores = *membership_stores(gossip->membership);
     kept_placement_collect(node, &facts->placement);
     facts->peers_count =
         membership_former_addresses(gossip->membership, facts->peers, PEERS_FILE_MAX);

@@ -91,7 +91,7 @@
     SERVICE(TOPOLOGY_FULL, topology_full, WARNING, BY_TOPOLOGY) \
     SERVICE(CHANGE_STALLED, change_stalled, WARNING, BY_TOPOLOGY, .hold_ms = STALLED_HOLD_MS, \
             .is_obsolete = has_change_ended) \
-    SERVICE(STORES_DIFFER, stores_differ, WARNING, BY_TRANSFERS) \
+    NODE(STORES_DIFFER, stores_differ, WARNING, BY_TRANSFERS) \
     SERVICE(HANDOFF_STALLED, handoff_stalled, WARNING, BY_TRANSFERS) \
     SERVICE(FETCH_STALLED, fetch_stalled, WARNING, BY_REPLICA) \
     SERVICE(REPAIR_INCOMPLETE, repair_incomplete, WARNING, BY_REPLICA, .hold_ms = REPAIR_HOLD_MS) \

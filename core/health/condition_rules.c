@@ -12,6 +12,7 @@
 #include "core/health/condition_releases.h"
 #include "core/health/condition_secrets.h"
 #include "core/health/condition_stops.h"
+#include "core/health/condition_stores.h"
 #include "core/health/condition_transfers.h"
 #include "core/health/condition_view_file.h"
 #include "core/managed/views/view_topology.h"
@@ -145,6 +146,10 @@ static void not_joined_describe(const struct henge_node *node, struct henge_cond
         CONDITION_CAUSE(out, "%s has reached its cluster, but does not have the member list yet",
                         node->config.name);
         CONDITION_REMEDY(out, "wait: if this persists, join_incomplete names the likely cause");
+        return;
+    }
+    if (stores_differ_holds(node, runtime_now_ns(node->runtime))) {
+        stores_differ_describe(node, out);
         return;
     }
     CONDITION_CAUSE(out, "%s has not joined its cluster%s: no seed%s%s%s has answered",

@@ -198,6 +198,8 @@ enum henge_status node_begin(struct henge_node *node, uint64_t now_ns) {
     membership->self = &self;
     membership->former = node->former;
     membership->former_count = node->former_count;
+    membership->stores = &node->files.stores;
+    membership->has_seeds = node->config.seeds_count > 0;
     membership->is_first_start = node->files.is_first_start;
     membership->wall_ms = runtime_wall_ms(runtime);
     membership->one_way = seal_one_way;

@@ -381,7 +381,7 @@ static enum henge_status attach(struct henge_node *node, struct store_call *call
     report_progress(node);
     report_held_data(node);
     membership_can_refill(node->gossip->membership, node->config.ring_await_data != 0);
-    membership_back_transfers(node->gossip->membership);
+    membership_back_transfers(node->gossip->membership, call->is_restored);
     down_members_check_forgetting(node, &node->config);
     (void)condition_post(node, CONDITION_TRANSFERS_REFUSED, NULL);
     call->link = link;

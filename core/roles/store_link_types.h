@@ -147,7 +147,7 @@ struct store_call {
     uint32_t replicas;
     struct henge_events *events;
     struct store_alarms *alarms;
-    bool is_empty;
+    bool is_empty, is_restored;
     struct henge_condition_state *refusal; /* filled if the result is HENGE_FULL */
 
     bool skips_rings; /* TAKE: drop those between the pair that is in use and the newest */

@@ -8,6 +8,7 @@
  *     NAME.placement    its zone and tokens, with the storage policy: placement_file.h
  *     NAME.installed    the last installed ring: installed_file.h
  *     NAME.owners       the list of owners: owners_file.h
+ *     NAME.stores       the stores that its cluster runs: stores_file.h
  *     NAME.keys         the cluster keys, once they have been rotated: keys_file.h
  *
  * A file is replaced atomically: a temporary file is written, synced and renamed, and then the

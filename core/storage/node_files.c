@@ -6,6 +6,7 @@
 #include "core/storage/installed_file.h"
 #include "core/storage/keys_file.h"
 #include "core/storage/owners_file.h"
+#include "core/storage/stores_file.h"
 #include "membership/rules/limits.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -34,6 +35,7 @@ static const struct {
     {"ring", "a drain or weight change will not survive a restart"},
     {"installed", "a restarted node has no installed ring until another member sends it"},
     {"owners", "keys may move, or a minority may gain a majority, if many members restart"},
+    {"stores", "a restarted node may join the cluster of another store"},
     {"keys", "key rotation cannot complete"},
 };
 
@@ -171,6 +173,14 @@ static void placement_take(struct node_files *files) {
     const enum henge_status status = placement_file_read(&file, &files->placement);
     if (status != HENGE_OK) {
         set_aside(files, "placement", status);
+    }
+}
+
+static void stores_take(struct node_files *files) {
+    const struct data_file file = file_of(files, "stores");
+    const enum henge_status status = stores_file_read(&file, &files->stores);
+    if (status != HENGE_OK) {
+        set_aside(files, "stores", status);
     }
 }
 
@@ -331,6 +341,15 @@ static void owners_put(struct node_files *files, const struct node_facts *facts,
     }
 }
 
+static void stores_put(struct node_files *files, const struct store_ids *stores,
+                       struct failure *failure) {
+    const struct data_file file = file_of(files, "stores");
+    if (!stores_files_are_equal(stores, &files->stores) &&
+        is_written("stores", stores_file_write(&file, stores), failure)) {
+        files->stores = *stores;
+    }
+}
+
 bool node_files_lack_keys(const struct node_files *files, struct key_set_id id) {
     return files->keys != NULL && id.version > 0 &&
            id.digest != atomic_load_explicit(&files->keys_digest, memory_order_relaxed);
@@ -380,6 +399,7 @@ void node_files_open(struct node_files *files, uint64_t wall_ms) {
     }
     placement_take(files);
     owners_take(files);
+    stores_take(files);
     if (files->keys != NULL) {
         keys_take(files);
     }
@@ -446,6 +466,8 @@ enum henge_status node_files_write(struct node_files *files, struct node_facts *
     if (!keeps_lists) {
         peers_put(files, facts->peers, facts->peers_count, &failure);
     }
+    /* Last, because a copy counts as one for as long as its files have the original's addresses. */
+    stores_put(files, &facts->stores, &failure);
     return round_end(files, &failure);
 }
 

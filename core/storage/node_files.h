@@ -21,6 +21,7 @@
 #include "core/storage/placement_file.h"
 #include "membership/state/installed_ring.h"
 #include "membership/state/saved_owners.h"
+#include "membership/state/store_ids.h"
 #include "henge/runtime.h"
 #include <pthread.h>
 
@@ -47,6 +48,7 @@ struct node_files {
     struct ring_settings ring_written;
     struct tokens tokens;
     struct saved_placement placement;
+    struct store_ids stores;
     /* The saved ring.even_zones has replaced the configured one. Constant after startup. */
     bool has_kept_even_zones;
     struct installed_ring *installed; /* NULL: none */
@@ -66,6 +68,7 @@ struct node_facts {
     bool is_first_start; /* membership_is_first_start */
     struct tokens tokens;
     struct saved_placement placement; /* written only if it exists */
+    struct store_ids stores;
     uint32_t weight;
     bool is_draining;
     bool has_withdrawn; /* it has cancelled a drain or restored its weight by itself */

@@ -123,7 +123,9 @@ struct henge_transfers_options {
     /* The operator vouches for the data on this disk, which was restored from a snapshot or has
      * been refused. No range is complete, and the owners merge everything that it stores, which
      * brings back deleted keys whose tombstones have been dropped. Set it for one start only.
-     * Without has_quorum_writes, or with is_empty, it only takes over another member's data_dir. */
+     * Without has_quorum_writes, or with is_empty, the data is treated as without this option.
+     * In any case the member takes over another's data_dir, ignores its saved addresses, and joins
+     * another store than its own if all of its seeds are in that one. */
     bool is_restored;
     /* Keep the metadata pair henge.arrived at the fingerprint of the last next ring for which this
      * member has had all of its ranges. Set this only if your own code reads that value, because
@@ -198,8 +200,8 @@ enum henge_transfers_state {
 
 /* Creates the transfers for one store; `options` may be NULL. No range is complete at first, since
  * the store has missed the writes made while it was down; but see has_quorum_writes. Uses one
- * reader and one subscription. Until it is destroyed, it reserves 122 bytes of the node's metadata
- * in one pair, and all transfers share another of 31 bytes. So one leaves 871 bytes in 62 pairs.
+ * reader and one subscription. Until it is destroyed, it reserves 123 bytes of the node's metadata
+ * in one pair, and all transfers share another of 31 bytes. So one leaves 870 bytes in 62 pairs.
  *
  * HENGE_INVALID: an option is out of range, there is no data_dir although the store is not empty,
  * has_quorum_writes lacks a setting, or only one of data_id and data_version is set.

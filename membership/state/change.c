@@ -111,6 +111,9 @@ void change_member(struct node_state *state, uint32_t slot, const struct livenes
     if (table->fingerprint != fingerprint) {
         table->fingerprint_since_ns = state->now_ns;
     }
+    if (record != NULL && after->status <= HENGE_SUSPECT) {
+        store_ids_follow(state, slot);
+    }
     note_reporters(state, received, &report);
     state->listener.after_change(state->listener.context, &report);
     follow_suspicion(state, slot, is_same);

@@ -14,6 +14,7 @@ static struct membership_settings settings_of(const struct membership_settings *
         settings.fanout = FANOUT_MAX;
     }
     settings.self = NULL;
+    settings.stores = NULL;
     settings.former = NULL;
     settings.former_count = 0;
     return settings;

@@ -6,6 +6,7 @@
 #define MEMBERSHIP_STATE_NODE_STATE_H
 
 #include "base/map.h"
+#include "base/mutant.h"
 #include "base/random.h"
 #include "membership/rules/repeat_budget.h"
 #include "membership/rules/token_bucket.h"
@@ -114,7 +115,9 @@ struct node_state {
     bool withholds_ages;    /* its times of death are unconfirmed: death_times.h */
     bool is_udp_blocked;    /* REPORT_UDP_BLOCKED */
     bool is_declared_dead;  /* LINK_DECLARED_DEAD */
+    bool awaits_store;      /* its disk is restorable, and its store has yet to be created */
     struct proof own_proof; /* the proof of this node's LEFT */
+    struct store_ids stores;
     struct table table;
     struct tombstones tombstones;
     const struct owner_list *owners; /* only membership/owners/ changes it */
@@ -155,6 +158,12 @@ static inline const struct member *member_own(const struct node_state *state) {
  * withdrawal. */
 static inline bool node_state_is_active(const struct node_state *state) {
     return member_own(state)->status != HENGE_LEFT && !state->has_withdrawn;
+}
+
+/* True if this node must not contact an absent member's address, because its disk may be a copy
+ * whose original is still running. */
+static inline bool node_state_trusts_only_seeds(const struct node_state *state) {
+    return (state->awaits_store || state->stores.is_copy) && !MUTANT(COPY_USES_SAVED_ADDRESSES);
 }
 
 /* True if the storage policy decides who is in the ring (dead_owners.h). */

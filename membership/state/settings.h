@@ -11,6 +11,7 @@
 #include "membership/rules/profile.h"
 #include "membership/state/member.h"
 #include "membership/state/record.h"
+#include "membership/state/store_ids.h"
 #include <stdint.h>
 
 struct installed_ring;
@@ -80,7 +81,9 @@ struct membership_settings {
      * them. Read only by membership_create. */
     const struct former_peer *former;
     uint32_t former_count;
-    bool is_first_start; /* with this release: release_check.h */
+    const struct store_ids *stores; /* likewise; may be NULL */
+    bool has_seeds;                 /* some are configured, even if none has been resolved yet */
+    bool is_first_start;            /* with this release: release_check.h */
     /* The node is JOINING until its owner has chosen its tokens (membership_is_choosing_tokens). */
     bool chooses_tokens_first;
     /* The node uses token choices, and takes over its predecessor's (resumption.h). */
@@ -187,6 +190,14 @@ struct topology_diagnosis {
     uint64_t datagrams_sent;
     uint64_t deltas_streamed, records_streamed; /* replies to fetches */
     uint64_t bytes_sent; /* of messages in datagrams and streams, without votes and censuses */
+};
+
+/* The last contact with another store (store_check.h). */
+struct store_conflict {
+    uint64_t known, other; /* origins; 0: there has been none */
+    uint64_t at_ns;
+    struct henge_address address; /* in the other store */
+    bool is_between_seeds;        /* the known one is not this node's, but another seed's */
 };
 
 enum membership_join_state { JOIN_IDLE = 0, JOIN_IN_PROGRESS, JOIN_DONE, JOIN_REFUSED };

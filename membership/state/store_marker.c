@@ -79,11 +79,13 @@ void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]
                        marker->blocker);
     }
     const size_t length = strlen(text_out);
+    const char *asterisk = marker->is_established ? "*" : "";
     if (marker->unavailable != 0) {
-        (void)snprintf(text_out + length, STORE_MARKER_BYTES - length, "/%" PRIx64 " %x",
-                       marker->origin, marker->unavailable);
+        (void)snprintf(text_out + length, STORE_MARKER_BYTES - length, "/%" PRIx64 "%s %x",
+                       marker->origin, asterisk, marker->unavailable);
     } else {
-        (void)snprintf(text_out + length, STORE_MARKER_BYTES - length, "/%" PRIx64, marker->origin);
+        (void)snprintf(text_out + length, STORE_MARKER_BYTES - length, "/%" PRIx64 "%s",
+                       marker->origin, asterisk);
     }
 }
 
@@ -107,7 +109,8 @@ bool marker_read(const char *text, struct marker *marker_out) {
     if (origin != nullptr) {
         char *end;
         marker_out->origin = strtoull(origin + 1, &end, 16);
-        marker_out->unavailable = (uint8_t)strtoul(end, nullptr, 16);
+        marker_out->is_established = *end == '*';
+        marker_out->unavailable = (uint8_t)strtoul(end + marker_out->is_established, nullptr, 16);
     }
     if (count > PERCENT && fields[REPLICAS] <= HENGE_ROUTE_OWNERS_MAX && fields[PERCENT] <= 100) {
         marker_out->replicas = (uint8_t)fields[REPLICAS];

@@ -3,12 +3,12 @@
  *
  *     henge.store.NN = ROLE NAME INSTANCE DIGEST CLEAR
  *                      [REPLICAS PERCENT [BLOCKER [MISSING [DISK STATE [EXTENT]]]]]
- *                      [/ORIGIN [UNAVAILABLE]]
+ *                      [/ORIGIN[*] [UNAVAILABLE]]
  *
  * The fields are hexadecimal numbers, and struct marker describes them. STATE has `standing` in
  * bits 0 to 2, `is_covered` in bit 3, `is_tidy` in bit 4, `haste` in bits 5 to 7, `checks` in bits
  * 8 to 15, `is_restored` in bit 16, and `is_newcomer` in bit 17. A marker without ORIGIN, as in an
- * old saved list of owners, has ORIGIN_UNNAMED.
+ * old saved list of owners, has ORIGIN_UNNAMED. The asterisk stands for `is_established`.
  *
  * Markers pace joins, drains and restarts. They are never evidence for a DELETE, because a digest
  * recurs when a ring changes back. */
@@ -23,7 +23,7 @@ enum {
     /* The sizes of the longest texts, with their NULs. Each store reserves them in its node's
      * metadata (metadata_space.h), so raising one takes space from applications. */
     STORE_MARKER_KEY_BYTES = 15,
-    STORE_MARKER_BYTES = 107,
+    STORE_MARKER_BYTES = 108,
     STORE_ARRIVED_BYTES = 17,
     MARKER_NO_MAJORITY = UINT8_MAX, /* see `missing` */
     MARKER_HASTE_MAX = 7
@@ -53,7 +53,8 @@ struct marker {
     uint32_t digest; /* of its ranges in the next ring, when it last had all of them; or 0 */
     bool is_clear;   /* it will own nothing, and the owners have everything that it stores */
 
-    uint64_t origin; /* the store to which the member belongs */
+    uint64_t origin;     /* the store to which the member belongs */
+    bool is_established; /* for good: see services/transfers/origin.h */
 
     uint8_t replicas; /* 0: missing or invalid, so the store counts as having no data */
     uint8_t percent;  /* how much of its share of the current ring is complete, rounded down */

@@ -252,7 +252,7 @@ uint32_t targets_dead(struct node_state *state) {
     const struct table *table = &state->table;
     struct targets *targets = &state->targets;
     uint32_t dead = table->statuses[HENGE_DEAD];
-    if (dead == 0 || targets->dead_due_ns > state->now_ns ||
+    if (dead == 0 || targets->dead_due_ns > state->now_ns || node_state_trusts_only_seeds(state) ||
         random_below(&state->random, table->live_count + dead) >= dead) {
         return NO_SLOT;
     }

@@ -1,10 +1,11 @@
 /* membership/wire/message.h - the message types, and the header common to all messages.
  *
  *     u8   type
- *     u8   0; in a PING or ACK the checksums of probe_wire.h
+ *     u8   0, or 1 + the number of stores; in a PING or ACK the checksums of probe_wire.h
  *     u64  name hash of the sender
  *     u64  generation of the sender
  *     ...  body
+ *     ...  the sender's stores, if the receiver's generation is unknown (store_check.h)
  *
  * Receivers skip and count unknown types and trailing bytes, so a cluster can run different
  * versions. */
@@ -37,6 +38,7 @@ enum message_type {
     MESSAGE_TOPOLOGY,    /* body in ring_wire.h */
     MESSAGE_STORE = 24,  /* between two struct henge_transfers: core/roles/store_link.h */
     MESSAGE_OWNERS = 25, /* body in owners_wire.h */
+    MESSAGE_STORE_IDS,
     /* Detector channel; bodies in probe_wire.h, which relies on this order. */
     MESSAGE_PING = 32,
     MESSAGE_ACK,
@@ -46,7 +48,7 @@ enum message_type {
     MESSAGE_SHORT_ACK, /* only on the wire: it is decoded as an ACK */
 };
 
-enum { MESSAGE_HEADER_BYTES = 18 };
+enum { MESSAGE_HEADER_BYTES = 18, MESSAGE_STORES_AT = 1 };
 
 struct message_header {
     uint8_t type;
@@ -65,7 +67,7 @@ static inline void message_header_put(struct bytes_writer *writer,
 static inline bool message_header_get(struct bytes_reader *reader,
                                       struct message_header *header_out) {
     header_out->type = bytes_get_u8(reader);
-    (void)bytes_get_u8(reader); /* reserved: skipped, so that a later version can use it */
+    (void)bytes_get_u8(reader); /* its meaning depends on the channel */
     header_out->source_name_hash = bytes_get_u64(reader);
     header_out->source_generation = bytes_get_u64(reader);
     return !reader->failed;

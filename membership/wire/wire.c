@@ -485,3 +485,34 @@ bool wire_broadcast_get(struct bytes_reader *reader, struct wire_broadcast *broa
                      broadcast_out->payload_bytes > BROADCAST_BYTES_MAX;
     return !reader->failed;
 }
+
+enum { STORE_IDS_ANSWERS_JOIN = 1, STORE_IDS_IS_COPY = 2 };
+
+void wire_store_ids_put(struct bytes_writer *writer, const struct store_ids *ids,
+                        bool answers_join) {
+    bytes_put_u8(writer, (answers_join ? STORE_IDS_ANSWERS_JOIN : 0) |
+                             (ids->is_copy ? STORE_IDS_IS_COPY : 0));
+    bytes_put_u8(writer, ids->count);
+    (void)store_ids_put(writer, ids);
+}
+
+bool wire_store_ids_get(struct bytes_reader *reader, struct store_ids *ids_out,
+                        bool *answers_join_out) {
+    const uint8_t flags = bytes_get_u8(reader);
+    store_ids_get(reader, bytes_get_u8(reader), ids_out);
+    ids_out->is_copy = (flags & STORE_IDS_IS_COPY) != 0;
+    *answers_join_out = (flags & STORE_IDS_ANSWERS_JOIN) != 0;
+    return !reader->failed;
+}
+
+bool wire_store_ids_strip(struct bytes_reader *body, uint8_t stores, struct store_ids *ids_out) {
+    const uint32_t count = stores - 1U;
+    const size_t bytes = (size_t)count * STORE_ID_BYTES;
+    if (bytes > bytes_left(body)) {
+        return false;
+    }
+    body->end -= bytes;
+    struct bytes_reader trailer = bytes_reader_of(body->end, bytes);
+    store_ids_get(&trailer, count, ids_out);
+    return true;
+}

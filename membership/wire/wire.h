@@ -12,6 +12,7 @@
 
 #include "membership/rules/limits.h"
 #include "membership/state/record.h"
+#include "membership/state/store_ids.h"
 #include "membership/state/update.h"
 #include "membership/wire/message.h"
 #include <stdint.h>
@@ -267,6 +268,18 @@ struct wire_broadcast {
 enum { WIRE_BROADCAST_BYTES = 2 + 8 + 8 + 8 + 2 }; /* without payload */
 void wire_broadcast_put(struct bytes_writer *writer, const struct wire_broadcast *broadcast);
 bool wire_broadcast_get(struct bytes_reader *reader, struct wire_broadcast *broadcast_out);
+
+/* STORE_IDS: answers a message that was dropped because of its sender's stores (store_check.h).
+ *
+ *     u8   bit 0: that message was a JOIN; bit 1: is_copy
+ *     u8   count
+ *     ...  stores, each a u32 key and a u64 origin */
+void wire_store_ids_put(struct bytes_writer *writer, const struct store_ids *ids,
+                        bool answers_join);
+bool wire_store_ids_get(struct bytes_reader *reader, struct store_ids *ids_out,
+                        bool *answers_join_out);
+/* Takes the sender's stores off the end of a body. `stores` is the header's, and not 0. */
+bool wire_store_ids_strip(struct bytes_reader *body, uint8_t stores, struct store_ids *ids_out);
 
 /* LEAVE_ACK: acknowledges a LEAVE.
  *

@@ -17,6 +17,7 @@ void creation_begin(struct henge_transfers *transfers,
                     const struct henge_transfers_options *options) {
     transfers->creation.is_blank = options->has_quorum_writes && !belongs_to_store(transfers) &&
                                    (options->is_empty || MUTANT(ANY_DISK_IS_BLANK));
+    transfers->creation.is_established = belongs_to_store(transfers) && !options->is_restored;
 }
 
 static void set_origin(struct henge_transfers *transfers, uint64_t origin) {
@@ -180,6 +181,7 @@ static struct origin_tally tally_of(const struct henge_transfers *transfers, uin
         struct marker marker = peer->marker;
         if (peer == transfers->self) { /* its marker may not have been announced yet */
             marker.origin = transfers->creation.origin;
+            marker.is_established = transfers->creation.is_established;
             marker.standing = transfers->disk.standing;
         }
         if (peer->is_up) {
@@ -227,7 +229,42 @@ static void yield_to(struct henge_transfers *transfers, const struct store_peer 
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         witness_adopt(transfers, transfers->peers.all[i], 0);
     }
+    transfers->creation.is_established = false;
     set_origin(transfers, member->marker.origin);
+}
+
+/* `better` is a member of the store that prevails, or NULL. */
+static void meet(struct henge_transfers *transfers, const struct store_peer *better) {
+    const struct own_disk *disk = &transfers->disk;
+    /* A newcomer has nothing to lose, and is checked by the store that it is to enter. Any other
+     * disk is checked first, since it may be refused. */
+    const bool is_newcomer = disk->is_newcomer && disk_is_being_checked(disk);
+    const bool has_lost = better != NULL && (is_newcomer || disk_is_admitted(disk));
+    const bool must_stay =
+        transfers->creation.is_established && !is_newcomer && !MUTANT(ESTABLISHED_STORE_YIELDS);
+    transfers->creation.is_outranked = has_lost && must_stay;
+    roster_publish_majority(transfers);
+    if (has_lost && !must_stay) {
+        yield_to(transfers, better);
+    }
+}
+
+/* Two origins cannot both be unanimous among members that see each other, so simultaneous inits
+ * converge before either is established. */
+static bool is_origin_final(const struct henge_transfers *transfers) {
+    bool is_unanimous = true;
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        if (peer == transfers->self || !peer_is_paired(peer)) {
+            continue;
+        }
+        const bool agrees = peer->marker.origin == transfers->creation.origin;
+        if (agrees && peer->marker.is_established) {
+            return true;
+        }
+        is_unanimous &= agrees;
+    }
+    return is_unanimous && sees_majority(transfers);
 }
 
 void creation_step(struct henge_transfers *transfers, bool is_requested) {
@@ -244,13 +281,7 @@ void creation_step(struct henge_transfers *transfers, bool is_requested) {
     }
     const struct store_peer *better = find_better(transfers);
     if (belongs_to_store(transfers)) {
-        /* The check of a disk comes first, since it may be refused. A newcomer is checked by the
-         * store that it is to enter. */
-        const struct own_disk *disk = &transfers->disk;
-        if (better != NULL &&
-            (disk_is_admitted(disk) || (disk->is_newcomer && disk_is_being_checked(disk)))) {
-            yield_to(transfers, better);
-        }
+        meet(transfers, better);
     } else if (better == NULL) {
         create_if_configured(transfers);
     } else if (!should_stay_blank(transfers)) { /* one marker then announces both changes */
@@ -259,6 +290,10 @@ void creation_step(struct henge_transfers *transfers, bool is_requested) {
     if (transfers->creation.is_blank && belongs_to_store(transfers) &&
         !should_stay_blank(transfers)) {
         begin_serving(transfers);
+    }
+    if (!transfers->creation.is_established && belongs_to_store(transfers) &&
+        !is_in_memory(transfers)) {
+        transfers->creation.is_established = is_origin_final(transfers);
     }
 }
 

@@ -16,6 +16,7 @@ void origin_tally_add(struct origin_tally *tally, const struct marker *marker) {
     if (marker->origin != ORIGIN_NONE && marker->origin == tally->origin && is_admitted) {
         tally->members++;
         tally->running += marker->digest != 0;
+        tally->is_established |= marker->is_established;
     }
 }
 
@@ -26,6 +27,9 @@ static uint32_t rank_of(const struct origin_tally *tally) {
 }
 
 bool origin_prevails(const struct origin_tally *one, const struct origin_tally *other) {
+    if (one->is_established != other->is_established) {
+        return one->is_established;
+    }
     if (rank_of(one) != rank_of(other)) {
         return rank_of(one) > rank_of(other);
     }

@@ -6,9 +6,16 @@
  * its marker. Invariant: a member without an origin has no complete range.
  *
  * Members with different origins are *foreign* to each other: their copies say nothing about each
- * other's writes. They share one ring, so they cannot stay apart. The members of the store that
- * ranks lower give up their complete ranges, and adopt the other origin. That is always safe,
- * because they keep their keys and their knowledge of holders. The rank only decides who pays. */
+ * other's writes, and merging their keys would overwrite one store's values with the other's.
+ *
+ * A member with a data_dir is *established* once it has a majority and all live members have its
+ * origin, once it meets an established member of that origin, or if it starts with a saved one. It
+ * never changes its origin again, unless it is started with is_restored. Membership keeps
+ * established stores out of each other's clusters (store_check.h).
+ *
+ * Foreign members can still share a ring: after simultaneous inits, in memory, or through a member
+ * of 0.8.0. Those of the store that ranks lower then stop serving if they are established. If not,
+ * they give up their complete ranges and adopt the other origin, whose owners merge their keys. */
 #ifndef SERVICES_TRANSFERS_ORIGIN_H
 #define SERVICES_TRANSFERS_ORIGIN_H
 
@@ -19,6 +26,7 @@ struct origin_tally {
     uint64_t origin;
     uint32_t members;
     uint32_t running; /* those that have had all of their data since they started */
+    bool is_established;
 };
 
 /* Returns a new origin. A later one is higher, and ORIGIN_UNNAMED is the oldest. */

@@ -80,6 +80,7 @@ enum henge_status own_marker_begin(struct henge_transfers *transfers) {
                             .name_id = link->name_id,
                             .instance = link->instance,
                             .origin = transfers->creation.origin,
+                            .is_established = transfers->creation.is_established,
                             .replicas = (uint8_t)transfers->replicas};
     (void)mark_disk(transfers, &marker);
     tidiness_begin(transfers, &marker);
@@ -151,11 +152,18 @@ static bool mark_majority(const struct henge_transfers *transfers, struct marker
             transfers->now_ns - transfers->rings.changed_ns >= own_marker_delay_ns(transfers));
 }
 
+/* A founder's marker changes several times, so this rarely needs an announcement of its own. */
+static bool is_establishment_due(const struct henge_transfers *transfers) {
+    return transfers->creation.is_established != transfers->self->marker.is_established &&
+           transfers->now_ns - transfers->announced.at_ns >= PROGRESS_PAUSE_NS;
+}
+
 bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook) {
     const struct store_peer *self = transfers->self;
     struct marker marker = self->marker;
     uint64_t arrived = transfers->announced.arrived;
     marker.origin = transfers->creation.origin;
+    marker.is_established = transfers->creation.is_established;
     if (marker.origin != self->marker.origin) { /* what it had, it had in another store */
         marker.digest = 0;
         arrived = 0;
@@ -186,7 +194,7 @@ bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook)
     if (mark_shortfall(transfers, shortfall, &marker) || has_new_majority || has_new_disk ||
         has_new_tidiness || marker.digest != self->marker.digest ||
         marker.is_clear != self->marker.is_clear || marker.origin != self->marker.origin ||
-        arrived != transfers->announced.arrived ||
+        is_establishment_due(transfers) || arrived != transfers->announced.arrived ||
         transfers->announced.has_tally != (transfers->saving.tally >= 0)) {
         has_advertised = announce(transfers, &marker, arrived) == HENGE_OK;
     }

@@ -153,7 +153,7 @@ static void report_unpaired(struct henge_transfers *transfers) {
         log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: no data can move to or from these members, and no tombstones can be "
                   "dropped, because they run henge 0.8 and their metadata has no marker: %s. Free "
-                  "153 bytes of it, and 122 for each further store, and upgrade them",
+                  "154 bytes of it, and 123 for each further store, and upgrade them",
                   transfers->self->name, names);
     }
 }

@@ -85,6 +85,7 @@ static enum henge_status attach(struct henge_transfers *transfers,
                               .events = transfers->events,
                               .alarms = &transfers->alarms,
                               .is_empty = options->is_empty,
+                              .is_restored = options->is_restored,
                               .awaits_data = transfers->env->config->ring_await_data != 0};
     const enum henge_status status = store_call(transfers, &call);
     transfers->link = call.link;

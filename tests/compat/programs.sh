@@ -100,7 +100,7 @@ limits() {
 }
 
 export LD_LIBRARY_PATH=$build
-limits $((64 * 1024)) 871
+limits $((64 * 1024)) 870
 unset LD_LIBRARY_PATH
 
 # --- state ---

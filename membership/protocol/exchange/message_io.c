@@ -9,6 +9,7 @@ bool incoming_begin(struct incoming_message *incoming, const uint8_t *message, s
     incoming->reader = bytes_reader_of(message, bytes);
     incoming->source = source;
     incoming->noted = incoming->next = 0;
+    incoming->stores = bytes > MESSAGE_STORES_AT ? message[MESSAGE_STORES_AT] : 0;
     return message_header_get(&incoming->reader, &incoming->header);
 }
 
@@ -96,6 +97,9 @@ static void commit(const struct node_state *state, const struct henge_address *a
 
 bool message_commit(const struct node_state *state, struct bytes_writer *writer,
                     const struct henge_address *address, uint64_t generation) {
+    if (generation == 0 && !writer->failed) {
+        writer->start[MESSAGE_STORES_AT] = 1 + store_ids_put(writer, &state->stores);
+    }
     commit(state, address, generation, writer->failed ? 0 : bytes_written(writer));
     return !writer->failed;
 }

@@ -24,6 +24,7 @@ struct incoming_message {
     struct message_header header;
     struct bytes_reader reader; /* starts at the body; incoming_check advances it past `checked` */
     const struct packet_source *source;
+    uint8_t stores;       /* the second byte of the header */
     uint32_t noted, next; /* the number of validated updates, and the next one to read */
     struct update checked[MESSAGE_UPDATES_MAX]; /* each with a reference to its known record */
 };
@@ -52,7 +53,7 @@ struct bytes_writer message_begin(const struct node_state *state, enum message_t
 /* Like message_begin, for replies. They share a rate limit, beyond which `start` is also NULL. */
 struct bytes_writer message_begin_answer(struct node_state *state, enum message_type type);
 /* Sends the message, or releases the buffer if it overflowed. Generation 0 addresses any
- * incarnation. */
+ * incarnation, which may be a stranger, so this node's stores are appended. */
 bool message_commit(const struct node_state *state, struct bytes_writer *writer,
                     const struct henge_address *address, uint64_t generation);
 /* Commits a reply to the sender of a received message. */

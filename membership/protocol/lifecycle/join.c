@@ -20,6 +20,7 @@ void join_begin(struct join *join, const struct node_state *state) {
         join->had_members = state->table.live_count > 0;
     }
     join->state = JOIN_IN_PROGRESS;
+    join->is_held = false;
     join->seeds_only_ns = 0;
     join->request_id++;
     join->retry_ns = 0;
@@ -111,6 +112,9 @@ void join_retry(struct join *join, struct node_state *state) {
 }
 
 void join_done(struct join *join) {
+    if (join->is_held) {
+        return;
+    }
     join->state = JOIN_DONE;
     join->seeds.failed_count = 0;
 }

@@ -223,10 +223,12 @@ static bool choose(const struct partition_healing *healing, struct node_state *s
     for (uint32_t i = 0; i < seeds->count; i++) {
         offer_address(&drawn[SEEDS], state, &seeds->list[i].address);
     }
-    for (uint32_t i = 0; i < healing->former_count; i++) {
-        offer_address(&drawn[FORMER], state, &healing->former[i].peer.address);
+    if (!node_state_trusts_only_seeds(state)) {
+        for (uint32_t i = 0; i < healing->former_count; i++) {
+            offer_address(&drawn[FORMER], state, &healing->former[i].peer.address);
+        }
+        offer_dead(&drawn[DEAD], &drawn[FORGOTTEN], state);
     }
-    offer_dead(&drawn[DEAD], &drawn[FORGOTTEN], state);
     for (uint32_t class = 0; class < CLASSES; class ++) {
         if (drawn[class].seen > 0 && random_below(&state->random, ++classes) == 0) {
             *out = drawn[class].contact;
@@ -246,10 +248,15 @@ static uint64_t draw_interval(struct node_state *state) {
     return (uint64_t)interval_ns;
 }
 
+static uint64_t startup_deadline(const struct partition_healing *healing,
+                                 const struct node_state *state) {
+    return node_state_trusts_only_seeds(state) ? TIME_NEVER : healing->startup_ns;
+}
+
 /* The next former peer to contact at startup. */
 static bool next_at_startup(struct partition_healing *healing, struct node_state *state,
                             struct healing_contact *out) {
-    if (healing->startup_ns > state->now_ns) {
+    if (startup_deadline(healing, state) > state->now_ns) {
         return false;
     }
     healing->startup_ns = TIME_NEVER;
@@ -298,6 +305,11 @@ bool partition_healing_next(struct partition_healing *healing, struct node_state
     return next_at_startup(healing, state, out) || next_at_random(healing, state, seeds, out);
 }
 
-uint64_t partition_healing_deadline(const struct partition_healing *healing) {
-    return time_earlier(healing->startup_ns, healing->due_ns);
+void partition_healing_forget_all(struct partition_healing *healing) {
+    healing->former_count = 0;
+}
+
+uint64_t partition_healing_deadline(const struct partition_healing *healing,
+                                    const struct node_state *state) {
+    return time_earlier(startup_deadline(healing, state), healing->due_ns);
 }

@@ -11,7 +11,8 @@
  * period. After that it chooses at random like every other node.
  *
  * An address may be reassigned to a node of another cluster, so a former peer is kept only while
- * its member is unaccounted for. Once that is live at any address, or has left, the entry goes. */
+ * its member is unaccounted for. Once that is live at any address, or has left, the entry goes.
+ * A node that may run on a copy of another's disk contacts only its seeds. */
 #ifndef MEMBERSHIP_PROTOCOL_LIFECYCLE_PARTITION_HEALING_H
 #define MEMBERSHIP_PROTOCOL_LIFECYCLE_PARTITION_HEALING_H
 
@@ -61,6 +62,8 @@ uint32_t partition_healing_known_addresses(const struct partition_healing *heali
  * if there is one, and then a SYNC. */
 bool partition_healing_next(struct partition_healing *healing, struct node_state *state,
                             const struct seeds *seeds, struct healing_contact *out);
-uint64_t partition_healing_deadline(const struct partition_healing *healing);
+void partition_healing_forget_all(struct partition_healing *healing);
+uint64_t partition_healing_deadline(const struct partition_healing *healing,
+                                    const struct node_state *state);
 
 #endif

@@ -165,6 +165,18 @@ static void answer_report(const struct seeds *seeds, enum seed_outcome outcome,
                  "that TCP port %u is open and that large packets get through (MTU)",
                  seed_text, port);
         break;
+    case SEED_OTHER_STORE:
+        snprintf(text, capacity,
+                 "%s belongs to another store than this node or its other seeds; see the "
+                 "condition stores_differ",
+                 seed_text);
+        break;
+    case SEED_NO_STORE:
+        snprintf(text, capacity,
+                 "%s belongs to no store yet, and takes one only from its own seeds; give it a "
+                 "member of this store as a seed",
+                 seed_text);
+        break;
     case SEED_ANSWERED:
         snprintf(text, capacity, "%s has answered, but the join has not completed", seed_text);
         break;

@@ -26,6 +26,8 @@ enum seed_outcome {
     SEED_STREAM_FAILED, /* it admitted this node, but its table could not be fetched */
     /* It admitted this node, but its clock is too far ahead for its records to be accepted. */
     SEED_CLOCK_AHEAD,
+    SEED_OTHER_STORE, /* store_check.h */
+    SEED_NO_STORE,
     SEED_ANSWERED
 };
 

@@ -16,7 +16,7 @@
  * - A successor that restarts is always emptied.
  * - Once an operator has given up or evicted one disk, a successor that was waiting for it takes
  *   over too, and its predecessor is refused.
- * - Two stores that both run are still merged, as in the variant STORES_MERGE.
+ * - A disk of another store is usually kept out by membership, before any witness is asked.
  *
  * The ring is fixed, and has up to five members, two or three replicas, and three ranges. One key
  * is overwritten with a tombstone, which is then dropped. Any member may crash after any step, and

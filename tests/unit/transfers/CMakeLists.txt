@@ -28,6 +28,7 @@ target_compile_definitions(test_state_file
 set(quorum_sources test_creation.c test_departures.c test_directories.c test_usable_copies.c
     test_cost.c test_metadata.c test_alarms.c test_takeover.c test_data_version.c
     test_old_disks.c test_quorum_writes.c test_retirement.c test_tidiness.c test_votes.c stores.c
+    test_two_stores.c
     ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
 henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transfers simulation)
 
@@ -37,7 +38,9 @@ if(HENGE_SANITIZE STREQUAL "")
     henge_link_mutants(quorum_mutants transfers)
     target_sources(quorum_mutants PRIVATE ${PROJECT_SOURCE_DIR}/core/roles/store_departure.c
         ${PROJECT_SOURCE_DIR}/core/roles/store_watch.c
-        ${PROJECT_SOURCE_DIR}/membership/protocol/lifecycle/place.c)
+        ${PROJECT_SOURCE_DIR}/membership/protocol/lifecycle/partition_healing.c
+        ${PROJECT_SOURCE_DIR}/membership/protocol/lifecycle/place.c
+        ${PROJECT_SOURCE_DIR}/membership/protocol/lifecycle/store_check.c)
     target_sources(quorum_mutants PRIVATE ${PROJECT_SOURCE_DIR}/membership/owners/dead_joiners.c
         ${PROJECT_SOURCE_DIR}/membership/owners/replacements.c
         ${PROJECT_SOURCE_DIR}/membership/owners/stray.c
@@ -46,8 +49,12 @@ if(HENGE_SANITIZE STREQUAL "")
     target_link_libraries(quorum_mutants PRIVATE simulation PkgConfig::CRITERION)
     set_target_properties(quorum_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
     henge_mutant_test(quorum STORE_CREATES_ITSELF creation/empty_members_wait)
-    henge_mutant_test(quorum STORES_MERGE_COMPLETE creation/a_second_store)
-    henge_mutant_test(quorum STRAY_LIST_OFFERED creation/a_stray_disk_is_refused)
+    henge_mutant_test(quorum STORES_MERGE_COMPLETE two_stores/one_in_memory)
+    henge_mutant_test(quorum STRAY_LIST_OFFERED two_stores/a_stray_disk_that_gets_in)
+    henge_mutant_test(quorum STORES_SHARE_A_CLUSTER two_stores/a_reused_address)
+    henge_mutant_test(quorum EMPTY_NODE_BRIDGES_STORES two_stores/a_router_with_seeds_in_both)
+    henge_mutant_test(quorum ESTABLISHED_STORE_YIELDS two_stores/an_established_store)
+    henge_mutant_test(quorum COPY_USES_SAVED_ADDRESSES two_stores/a_restored_copy)
     henge_mutant_test(quorum ANY_DISK_IS_BLANK cost/founders_with_old_keys)
     henge_mutant_test(quorum DRAIN_TRUSTS_ANY_FILE cost/a_drain_hands_off_everything)
     henge_mutant_test(quorum COMPLETE_BEFORE_SAVE cost/a_member_that_has_reported)

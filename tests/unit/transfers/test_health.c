@@ -132,7 +132,7 @@ Test(marker, shortest_and_longest_markers_are_read) {
     struct marker longest;
     memset(&longest, UINT8_MAX, sizeof(longest));
     longest.is_clear = longest.is_covered = longest.is_restored = longest.is_tidy = true;
-    longest.is_newcomer = true;
+    longest.is_newcomer = longest.is_established = true;
     longest.replicas = 8;
     longest.percent = 100;
     longest.standing = STANDING_TRUSTED;
@@ -148,7 +148,7 @@ Test(marker, shortest_and_longest_markers_are_read) {
     cr_expect_eq(strlen(text), STORE_MARKER_BYTES - 1, "this much is reserved");
     cr_assert(marker_read(text, &read));
     cr_expect(read.replicas == 8 && read.percent == 100 && read.blocker == UINT32_MAX);
-    cr_expect(read.origin == UINT64_MAX && read.unavailable == UINT8_MAX);
+    cr_expect(read.origin == UINT64_MAX && read.is_established && read.unavailable == UINT8_MAX);
     cr_expect_eq(read.missing, MARKER_NO_MAJORITY);
     cr_expect(read.disk == UINT64_MAX && read.standing == STANDING_TRUSTED &&
               read.checks == UINT8_MAX && read.haste == MARKER_HASTE_MAX);

@@ -5,7 +5,7 @@
 TestSuite(metadata, .init = init, .fini = stores_end, .timeout = STORES_LIMIT_S);
 
 /* The documented sizes. A pair costs its key, its value and two bytes. */
-enum { MARKER_BYTES = 122, FREE_BYTES = 871, FREE_PAIRS = 62, STORES_MAX = 8 };
+enum { MARKER_BYTES = 123, FREE_BYTES = 870, FREE_PAIRS = 62, STORES_MAX = 8 };
 
 static char reason[256];
 
@@ -43,7 +43,7 @@ Test(metadata, the_application_gets_what_the_transfers_leave) {
     form(1);
     cr_expect_eq(fill(0, FREE_BYTES), HENGE_OK);
     cr_expect_eq(fill(0, FREE_BYTES + 1), HENGE_FULL);
-    cr_expect(has_reason("its limit by 1 byte, counting the 153 bytes"), "%s", reason);
+    cr_expect(has_reason("its limit by 1 byte, counting the 154 bytes"), "%s", reason);
     cr_expect_eq(fill(0, FREE_BYTES + 700), HENGE_FULL);
     cr_expect(has_reason("by 700 bytes"), "%s", reason);
     cr_expect_eq(set_pair(0, "b", "1"), HENGE_FULL);
