@@ -45,7 +45,7 @@ enum henge_status henge_node_check_metadata(struct henge_node *node, const char 
                                            .is_check = true,
                                            .reason = reason,
                                            .reason_bytes = reason != NULL ? reason_bytes : 0}};
-    if (control.set_pair.reason_bytes > 0) {
+    if (reason != NULL && reason_bytes > 0) {
         reason[0] = '\0';
     }
     return key == NULL ? HENGE_INVALID : node_call(node, &control);

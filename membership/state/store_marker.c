@@ -35,7 +35,8 @@ uint8_t marker_share_code(double share) {
         return SHARE_NONE;
     }
     int code = UINT8_MAX + 1 - SHARE_STEPS; /* stands for 1/2 */
-    for (; share < 0.5; share *= 2) {
+    while (share < 0.5) {
+        share *= 2;
         code -= SHARE_STEPS;
     }
     return (uint8_t)(code + min_of((int)((2 * share - 1) * SHARE_STEPS), SHARE_STEPS - 1));

@@ -243,7 +243,8 @@ class Binding(unittest.TestCase):
             self.expect(events, lambda event: event[0] == "conditions-changed")
 
     def test_bad_metadata(self):
-        self.assertRaisesRegex(henge.Error, "'disk'.* by 982 bytes", self.node.set_metadata, "disk", "x" * 2000)
+        self.assertRaisesRegex(henge.Error, "'disk'.* by 982 bytes",
+                               self.node.set_metadata, "disk", "x" * 2000)
         self.assertRaisesRegex(henge.Error, "NUL", self.node.set_metadata, "disk", "a\0b")
         self.assertEqual(self.node.members()[0].metadata, {})
 

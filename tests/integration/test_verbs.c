@@ -142,6 +142,7 @@ Test(verbs, set_meta_and_set_weight_reach_the_others) {
     cr_assert(wait_metadata(&daemons[1], "n1", "size", "9"));
     memset(words + strlen(words), 'x', 1100); /* more than 1 KiB in total */
     cr_assert_eq(act(&daemons[0], words), 1, "%s", output);
+    cr_assert(strstr(output, "exceed its limit by 88 bytes") != NULL, "%s", output);
     cr_assert(wait_metadata(&daemons[1], "n1", "size", "9"), "a refused change changes nothing");
 
     cr_assert_eq(act(&daemons[0], "set-weight 0"), 0, "%s", output);
