@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """quorum_upgrade.py BUILD COMMIT: a store of that release's examples/quorum is upgraded member by
-member under load. On the way, a server joins and a disk is lost. Only the join moves keys, and no
-read misses an acknowledged write or returns a deleted key."""
+member under load. On the way, a server joins, and three disks are lost: under that release, under
+this one, and in a member's upgrade. No command changes anything, only the join moves keys, no read
+misses an acknowledged write or returns a deleted key, and in the end each key has three copies."""
 import json
 import os
 import shutil
@@ -15,15 +16,17 @@ from clients import Client, Clients  # noqa: E402
 from tests.harness.namespaces import enter_bridged_network  # noqa: E402
 from tests.harness.process import logs_on_failure  # noqa: E402
 from tests.harness.waiting import until  # noqa: E402
-from members import Member, settle  # noqa: E402
+from members import Member, await_three_copies, settle  # noqa: E402
 from release import build_release  # noqa: E402
 
 
-def upgrade(members, member):
-    member.command("topology", "ok-to-stop", "--wait", "120", member.name)
-    member.stop(signal.SIGTERM)
-    member.program = NEW
-    member.start()
+def upgrade(members, upgraded):
+    for member in upgraded:
+        member.command("topology", "ok-to-stop", "--wait", "120", member.name)
+        member.stop(signal.SIGTERM)
+        member.program = NEW
+        member.start()
+        member.await_ready()
 
 
 def join(members, program):
@@ -37,6 +40,11 @@ def lose_disk(members, member):
     member.kill()
     shutil.rmtree(member.name)
     member.start()
+
+
+def lose_disk_in_upgrade(members, member):
+    member.program = NEW
+    lose_disk(members, member)
 
 
 def restart_all(members, _):
@@ -62,13 +70,15 @@ def main():
     settle(members)
     clients.each(Client.fill)
     first, second, third, fourth = members
-    for step, argument in ((upgrade, first), (join, NEW), (upgrade, second), (lose_disk, first),
-                           (upgrade, third), (upgrade, fourth), (restart_all, None)):
+    for step, argument in ((upgrade, [first]), (lose_disk, first), (join, NEW), (lose_disk, fourth),
+                           (lose_disk_in_upgrade, second), (upgrade, [third, fourth]),
+                           (restart_all, None)):
         before = ring_of(members)
         with clients.load(step.__name__):
             step(members, argument)
             settle(members)
         assert (ring_of(members) == before) == (step is not join), step.__name__
+    await_three_copies(members, clients)
     assert "already exists" in members[-1].henge("init").stderr
     assert not any("began separately" in member.log() for member in members)
 

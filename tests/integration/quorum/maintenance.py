@@ -20,7 +20,7 @@ from tests.harness.namespaces import enter_bridged_network, heal, partition  # n
 from tests.harness.process import logs_on_failure  # noqa: E402
 from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 from clients import PORT, Client, Clients, request  # noqa: E402
-from members import Member, settle  # noqa: E402
+from members import Member, await_three_copies, settle  # noqa: E402
 
 EXAMPLE, IS_LONG = os.path.abspath(sys.argv[1]), "--long" in sys.argv
 SETTINGS = {"RING_REMOVAL_DELAY_MS": 8000} if not IS_LONG else {
@@ -134,13 +134,6 @@ def restart_all(members, clients):
         member.await_exit(-signal.SIGKILL)
     for member in members:
         member.start()
-
-
-def await_three_copies(members, clients):
-    """So missed writes have been repaired, and tombstones and former ranges have been erased."""
-    wanted = 3 * clients.existing_keys()
-    until(lambda: (found := sum(member.records() for member in members)) != wanted
-          and f"{found} records instead of {wanted}", interval_s=0.5)
 
 
 def check_evicted_disk(members, clients):

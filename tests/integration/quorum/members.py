@@ -63,3 +63,10 @@ def settle(members):
     until(lambda: (done := members[0].henge("wait", "--alive", len(members), "--stable",
                                             "--ring-ready", "--timeout", 10)).returncode
           and done.stdout + done.stderr)
+
+
+def await_three_copies(members, clients):
+    """So missed writes have been repaired, and tombstones and former ranges have been erased."""
+    wanted = 3 * clients.existing_keys()
+    until(lambda: (found := sum(member.records() for member in members)) != wanted
+          and f"{found} records instead of {wanted}", interval_s=0.5)
