@@ -9,7 +9,9 @@ endif()
 
 file(STRINGS ${PROJECT_SOURCE_DIR}/tests/compat/releases.txt releases REGEX "^[0-9a-f]")
 list(TRANSFORM releases REPLACE "^(.......).*" "\\1")
-foreach(release IN LISTS releases)
+# Commits between releases whose formats differ from those of both neighbors.
+set(formats 53d5cb7 68c7e60 2f93a84)
+foreach(release IN LISTS releases formats)
     henge_integration_test(stored_data_${release} TIER ci SCRIPT open.py
         ARGUMENTS ${PROJECT_BINARY_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/${release}.tar.xz)
     henge_waits(10 stored_data_${release})

@@ -29,6 +29,7 @@ PROGRAMS = {"henged": "tools/henged", "kv": "examples/example_kv",
             "rocks": "examples/example_rocks", "replica": "examples/example_replica",
             "quorum": "examples/example_quorum",
             "file_store": "tests/integration/durability/file_store"}
+DATABASES = {"quorum": ["data.mdb"], "kv": ["kv.lmdb", "kv.log"]}
 # The manifests whose pods save whether the cluster uses zones.
 MANIFESTS = {"kv": "replication/examples/kv/deploy/kubernetes.yaml"} | {
     name: f"packaging/container/kubernetes-{name}.yaml"
@@ -83,6 +84,8 @@ class Member(Process):
                          "topology_stall_ms": STALL_MS, "control": self.control}
         elif sample.get("is_new"):
             settings["topology_init_members"] = len(sample.members)
+        if sample.get("is_controlled"):
+            settings["control"] = self.control
         variables: dict[str, str] = henge_variables(settings) | sample.get("variables", {})
         if sample.get("has_cluster_port"):
             variables["KV_CLUSTER_PORT"] = str(self.port + CLUSTER_PORT_OFFSET)
@@ -104,6 +107,12 @@ class Member(Process):
 
     def await_refusal(self, text: str) -> None:
         assert self.wait() != 0 and text in self.log(), f"{self.name} did not exit with '{text}'"
+
+    def await_log(self, text: str) -> None:
+        def problem() -> object:
+            self.check()
+            return text not in self.log() and f"{self.name} has not logged '{text}'"
+        until(problem)
 
     def henge(self, *words: object) -> str:
         """Retries, because the member may have yet to open its socket or to hear of the others."""
@@ -210,6 +219,18 @@ class Sample(dict[str, Any]):
                 member.signal(each)
         for member in members:
             member.await_exit(-signal.SIGKILL)
+
+    def copy_database(self, source: str, target: str) -> None:
+        """Copies the engine's files, but not henge's, between two of the sample's directories."""
+        (self.directory / target).mkdir(exist_ok=True)
+        subprocess.run(["cp", *(f"{source}/{name}" for name in DATABASES[self["program"]]), target],
+                       cwd=self.directory, check=True)
+
+    def await_service(self) -> None:
+        """Waits until all members have their data. The sample must be controlled."""
+        for member in self.members:
+            member.henge("wait", "--alive", len(self.members), "--ring-ready", "--stable",
+                         "--serving", "--timeout", 10)
 
     def ring_of(self, member: Member) -> bytes:
         path = self.directory / "current.ring"

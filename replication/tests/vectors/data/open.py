@@ -4,6 +4,7 @@ the archive (see write.py), and checks all of its contents."""
 import array
 import json
 import re
+import shutil
 import signal
 import sys
 from collections.abc import Callable
@@ -189,6 +190,65 @@ def check_snapshot(sample: Sample) -> None:
     check_quorum_values(sample, others)
 
 
+def check_replaced_database(sample: Sample, source: str, complaint: str) -> None:
+    with sample.trial() as trial:
+        trial.copy_database(source, trial.members[-1].name)
+        trial.start()
+        trial.members[-1].await_refusal(complaint)
+
+
+def check_old_database(sample: Sample) -> None:
+    """Only the versions in the database and in the counter file expose an older database. Another
+    member's is exposed by the name that the example keeps in it, or else by its ID."""
+    first, *_, last = sample.members
+    check_replaced_database(sample, "old", "gone back in time")
+    if sample["program"] == "quorum":
+        if sample.get("names_member", True):
+            check_replaced_database(sample, first.name, "belongs to another member")
+        check_quorum_example(sample)
+    else:
+        if has_data_id(sample.directory / last.name):
+            check_replaced_database(sample, first.name, "not the one that it last ran with")
+        check_server(sample)
+    sample.await_service()
+
+
+def has_data_id(data_dir: Path) -> bool:
+    """The last record of the counter file is 0, the ID and the version."""
+    counter, = data_dir.glob("*.counter")
+    return any(counter.read_bytes()[-24:-16])
+
+
+def put_back(sample: Sample, member: Member) -> None:
+    """Returns only the member's database, if henge has kept the files that belong to it."""
+    data_dir, real = sample.directory / member.name, f"{member.name}.real"
+    if any(path.suffix in (".previous", ".replaced") for path in data_dir.iterdir()):
+        sample.copy_database(real, member.name)
+    else:
+        shutil.rmtree(data_dir)
+        (sample.directory / real).rename(data_dir)
+
+
+def check_misplaced(sample: Sample) -> None:
+    """Only their state files say that the two empty disks have yet to take over."""
+    sample.start()
+    for member in sample.members[1:]:
+        member.await_log("disks_missing")
+    sample.stop(signal.SIGTERM)
+    for member in sample.members[1:]:
+        put_back(sample, member)
+    check_quorum_example(sample)
+    sample.await_service()
+
+
+def check_replaced(sample: Sample) -> None:
+    """The old disk would be refused if the others had not saved that it is retired."""
+    put_back(sample, sample.members[-1])
+    check_quorum_example(sample)
+    sample.members[-1].await_log("deletes them before it fetches")
+    sample.await_service()
+
+
 def check_zones(sample: Sample) -> None:
     """A pod keeps its saved choice, although its node has gained or lost a zone."""
     for name, manifest in MANIFESTS.items():
@@ -202,6 +262,7 @@ CHECKS: dict[str, Callable[[Sample], None]] = {
     "henged": check_daemons, "kv": check_server, "rocks": check_server, "tree": check_server,
     "salt": check_salt, "damage": check_damage, "file_store": check_file_store,
     "replica": check_replica_example, "quorum": check_quorum_example, "snapshot": check_snapshot,
+    "old database": check_old_database, "misplaced": check_misplaced, "replaced": check_replaced,
     "zones": check_zones}
 
 

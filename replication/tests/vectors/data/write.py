@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """write.py RELEASED ARCHIVE: has a release write a sample of each kind of data that it can store,
-and packs them for open.py. RELEASED is the directory that tests/compat/released prints.
+and packs them for open.py. RELEASED is the directory that tests/compat/released prints. A commit
+after the last release writes only the samples of the formats that have changed since.
 
 Tier: long."""
 import itertools
@@ -21,8 +22,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[4]))
 from tests.harness import ROOT  # noqa: E402
 from tests.harness.daemons import henge  # noqa: E402
 from tests.harness.waiting import until  # noqa: E402
-from members import (MANIFESTS, PROGRAMS, WORK, Member, Sample, isolate,  # noqa: E402
-                     start_pod, unpack)
+from members import (DATABASES, MANIFESTS, PROGRAMS, WORK, Member, Sample,  # noqa: E402
+                     isolate, start_pod, unpack)
 
 SIZES = [1, 512, None, 513, 0, 9000, 100]  # None: the key is deleted
 SCRIPT = "return redis.call('get', KEYS[1])"
@@ -31,10 +32,13 @@ SAVE_S = 3  # members save some of their files in the background
 WITNESS_S = 30  # after this long, other members can expose a snapshot
 FIRST_PORT, PORTS_PER_SAMPLE = 10000, 100
 
+Row = tuple[str, str, int, dict[str, Any]]  # a sample's name, program, members and other fields
+
 # The first release that has each feature, as its index in tests/compat/releases.txt.
 FIRST = {"rotation": 1, "transfers": 1, "durable kv": 2, "replica": 3, "expiry": 4, "scripts": 5,
          "storage policy": 7, "quorum": 8,
-         "disk counter": 9, "saved copies": 9, "forced export": 9, "rare files": 9}
+         "disk counter": 9, "saved copies": 9, "forced export": 9, "rare files": 9,
+         "databases": 10}
 
 
 def has(feature: str) -> bool:
@@ -258,6 +262,56 @@ def write_snapshot(sample: Sample) -> None:
     snapshot.rename(disk)
 
 
+# --- Databases and disks that return ---
+
+def write_old_database(sample: Sample) -> None:
+    """Keeps an earlier copy of the last member's database in the directory "old"."""
+    first, *_, last = sample.members
+    for value in "old", "new":
+        sample.start()
+        sample.await_service()
+        sample["values"] = {"key": value}
+        if sample["program"] == "quorum":
+            first.request("PUT", "key", value)
+        else:
+            until(lambda: first.command("set", "key", value) != "OK" and "the write fails")
+        time.sleep(SAVE_S)
+        sample.stop(signal.SIGINT)
+        if value == "old":
+            sample.copy_database(last.name, "old")
+
+
+def start_without_databases(sample: Sample, members: list[Member]) -> None:
+    """Keeps each member's previous directory as NAME.real."""
+    fill_example(sample)
+    sample["is_new"] = False
+    sample.await_service()
+    time.sleep(SAVE_S)
+    sample.stop(signal.SIGTERM)
+    for member in members:
+        shutil.copytree(sample.directory / member.name, sample.directory / f"{member.name}.real")
+        for name in DATABASES[sample["program"]]:
+            (sample.directory / member.name / name).unlink()
+    sample.start()
+
+
+def write_misplaced(sample: Sample) -> None:
+    """Two of three members have started without their databases, and cannot be refilled."""
+    start_without_databases(sample, sample.members[1:])
+    for member in sample.members[1:]:
+        member.await_log("disks_missing")
+    time.sleep(SAVE_S)
+    sample.stop(signal.SIGKILL)
+
+
+def write_replaced(sample: Sample) -> None:
+    """The last member has started without its database, and its refill has retired that."""
+    start_without_databases(sample, sample.members[-1:])
+    sample.await_service()
+    time.sleep(SAVE_S)
+    sample.stop(signal.SIGKILL)
+
+
 # --- Kubernetes ---
 
 def write_zones(sample: Sample) -> None:
@@ -272,6 +326,7 @@ WRITERS: dict[str, Callable[[Sample], None]] = {
     "henged": write_daemons, "kv": write_server, "rocks": write_server, "tree": write_tree,
     "salt": write_salt, "damage": write_damage, "file_store": write_file_store,
     "replica": write_example, "quorum": write_example, "snapshot": write_snapshot,
+    "old database": write_old_database, "misplaced": write_misplaced, "replaced": write_replaced,
     "zones": write_zones}
 
 
@@ -283,8 +338,17 @@ def inherited(release: str, name: str) -> dict[str, Any]:
     return dict(fields, base=[archive.name, name])
 
 
-def samples() -> Iterator[tuple[str, str, int, dict[str, Any]]]:
-    """Each one's name, program, number of members and other fields."""
+def recent_samples() -> Iterator[Row]:
+    """Those of the formats that have changed since 0.8.0."""
+    controlled = {"is_controlled": True}
+    yield "quorum-old-database", "quorum", 3, controlled | {"kind": "old database"}
+    yield "quorum-misplaced", "quorum", 3, controlled | {"kind": "misplaced"}
+    yield "quorum-replaced", "quorum", 3, controlled | {"kind": "replaced"}
+    yield "kv-old-database", "kv", 3, controlled | {"kind": "old database", "arguments": [3],
+                                                    "copies": 3}
+
+
+def samples() -> Iterator[Row]:
     managed = {"is_managed": True, "copies": 3, "arguments": [4]}
     yield "cache-policy", "henged", 4, {}
     if has("rotation"):
@@ -321,6 +385,8 @@ def samples() -> Iterator[tuple[str, str, int, dict[str, Any]]]:
         yield "kv-salt", "kv", 4, inherited("e68fd72", "kv-managed") | {"kind": "salt"}
         yield "rocks-damaged", "rocks", 1, {"is_standalone": True, "kind": "damage"}
         yield "use-zones", "henged", 0, {"kind": "zones"}
+    if has("databases"):
+        yield from recent_samples()
 
 
 def prepare(sample: Sample) -> None:
@@ -367,7 +433,7 @@ def gather_programs(released: Path, needed: set[str]) -> Path:
 
 def main(released: Path, archive: Path) -> None:
     socket.sethostname("localhost")  # RocksDB records it
-    rows = list(samples())
+    rows = list(samples() if RELEASE < len(COMMITS) else recent_samples())
     programs = gather_programs(released, {program for _, program, _, _ in rows})
     # An inherited sample keeps its ports, because its files name them.
     taken = [fields["port"] for *_, fields in rows if "port" in fields]
@@ -391,5 +457,6 @@ if __name__ == "__main__":
     isolate()
     COMMITS = [line.split()[0] for line in
                (ROOT / "tests/compat/releases.txt").read_text().splitlines() if line[0] != "#"]
-    RELEASE = COMMITS.index(Path(sys.argv[1], "built").read_text().strip())
+    BUILT = Path(sys.argv[1], "built").read_text().strip()
+    RELEASE = COMMITS.index(BUILT) if BUILT in COMMITS else len(COMMITS)
     main(Path(sys.argv[1]).resolve(), Path(sys.argv[2]).resolve())
