@@ -1,6 +1,5 @@
-/* bench/transfers/clients.h - quorum reads and writes, by the rules under "Quorums" in
- * docs/storage-engines.md. The clients know every acknowledged write, and a read that could miss
- * one ends the program. A request takes no time. One thread. */
+/* bench/transfers/clients.h - the clients know every acknowledged write, and a read that could miss
+ * one ends the program. One thread. */
 #ifndef BENCH_TRANSFERS_CLIENTS_H
 #define BENCH_TRANSFERS_CLIENTS_H
 
@@ -10,8 +9,10 @@
 struct clients {
     uint32_t members, keys;
     struct random random;
-    uint32_t *acknowledged; /* the last version of each key */
-    uint32_t last_version;
+    struct key {
+        uint32_t writes;
+        uint64_t acknowledged; /* its records */
+    } * all;
     uint64_t reads; /* that reached a quorum */
 };
 

@@ -1,14 +1,13 @@
 /* bench/transfers/cluster.h - the simulated cluster, of which there is one at a time.
  *
- * All members run in one runtime, on the memory transport and a simulated clock. They therefore
- * share the tables of equal rings, and a packet takes no time. Member i is in zone i % 3, and the
- * first three are the seeds. One thread. */
+ * It is a fleet with one runtime, so a packet takes no time, and a fetch takes one tick. Member i is
+ * in zone i % 3, and the first three are the seeds. One thread. */
 #ifndef BENCH_TRANSFERS_CLUSTER_H
 #define BENCH_TRANSFERS_CLUSTER_H
 
-#include "bench/transfers/engine.h"
+#include "tools/sim/fleet/engine.h"
 
-enum { CLUSTER_MEMBERS_MAX = 2000, CLUSTER_ZONES = 3, CLUSTER_TICK_MS = 50 };
+enum { CLUSTER_MEMBERS_MAX = 2000, CLUSTER_ZONES = 3, CLUSTER_REPLICAS = 3, CLUSTER_TICK_MS = 50 };
 
 struct cluster_shape {
     uint32_t members; /* at the start; one more can join */
@@ -18,10 +17,8 @@ struct cluster_shape {
 };
 
 struct member {
-    char data_dir[HENGE_PATH_BYTES]; /* "": it has no disk */
-    struct henge_node *node;         /* NULL: it is not running */
-    struct henge_reader *reader;
-    struct engine engine;
+    struct machine machine;
+    struct engine engine; /* its rows are NULL without a disk */
 };
 
 /* Totals for all members that there have been. */
@@ -34,7 +31,6 @@ void cluster_create(const struct cluster_shape *shape);
 void cluster_destroy(void);
 /* Returns NULL after the last. */
 struct member *cluster_member(uint32_t index);
-engine_finder cluster_find_engine;
 
 /* Starts the process, with an empty disk if it has none. */
 void cluster_start(uint32_t index);

@@ -49,7 +49,7 @@ static void wait_until(struct run *run, bool (*holds)(const struct run *), const
 
 static bool has_met(const struct run *run) {
     const struct henge_view *view;
-    struct henge_reader *reader = cluster_member(0)->reader;
+    struct henge_reader *reader = cluster_member(0)->machine.reader;
     henge_reader_begin(reader, &view);
     const size_t count = henge_members_count(view);
     henge_reader_end(reader);
@@ -82,7 +82,7 @@ static bool is_drained(const struct run *run) {
 }
 
 static void drain(struct run *run) {
-    struct henge_node *node = cluster_member(RESTARTED)->node;
+    struct henge_node *node = cluster_member(RESTARTED)->machine.node;
     REQUIRE_OK(henge_node_set_ring_state(node, HENGE_RING_DRAINING));
     if (has_store(run)) {
         wait_until(run, is_drained, "drained");

@@ -1,8 +1,8 @@
 /* bench/transfers/transfers.c - what do the creation and the maintenance of a quorum store cost?
  *
  * A simulated cluster (cluster.h) goes through the steps of steps.c twice: without a store, and
- * with one (engine.h), whose reads are checked (clients.h). The traffic is henge's own, without the
- * keys that an engine copies, and without packet headers or encryption.
+ * with one (tools/sim/fleet/engine.h), whose reads are checked (clients.h). The traffic is henge's
+ * own, without the keys that an engine copies, and without packet headers or encryption.
  *
  * Exit codes: 0 printed, 1 a read was wrong, a step did not finish or a call failed, 2 usage. */
 #include "bench/common/columns.h"
@@ -10,7 +10,6 @@
 #include "bench/common/report.h"
 #include "bench/transfers/steps.h"
 #include <inttypes.h>
-#include <sys/resource.h>
 
 enum { MEMBERS_MIN = 9, ROWS_PER_STEP = 6, ROW_NAME_BYTES = 48 };
 
@@ -91,15 +90,6 @@ static void print_json(const struct cluster_shape *shape, const struct costs *st
     report_print("transfers", "members", rows, count, true);
 }
 
-/* Each member keeps a few files open. */
-static void raise_file_limit(void) {
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
-        limit.rlim_cur = limit.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &limit);
-    }
-}
-
 int main(int argc, char **argv) {
     size_t members = 100, vnodes = 100, seed = 1;
     const struct report_number numbers[] = {{"members", &members, CLUSTER_MEMBERS_MAX},
@@ -115,7 +105,6 @@ int main(int argc, char **argv) {
         fprintf(stderr, "bench_transfers: --members must be at least %d\n", MEMBERS_MIN);
         return 2;
     }
-    raise_file_limit();
     struct cluster_shape shape = {(uint32_t)members, (uint32_t)vnodes, .seed = seed};
     const struct costs bare = steps_run(&shape);
     shape.keys = shape.members * shape.vnodes; /* most ranges then have one */

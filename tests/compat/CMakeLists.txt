@@ -36,12 +36,12 @@ henge_test_program(test_compat test_compat.c)
 target_link_libraries(test_compat PRIVATE daemons henge_static PkgConfig::CRITERION Threads::Threads)
 
 # Runs the simulator's scenarios on two releases, for bench/stability/run.
-henge_test_program(mixed_cluster mixed/library.c mixed/member.c mixed/mixed_cluster.c)
-target_link_libraries(mixed_cluster PRIVATE sim_runs simulation ${CMAKE_DL_LIBS})
+henge_test_program(mixed_cluster mixed/member.c mixed/mixed_cluster.c)
+target_link_libraries(mixed_cluster PRIVATE sim_runs fleet)
 add_dependencies(mixed_cluster henge_shared henge_sim)
 
-henge_test_program(test_mixed_lists mixed/fleet.c mixed/test_mixed_lists.c mixed/test_mixed_stores.c)
-target_link_libraries(test_mixed_lists PRIVATE transfers runtime simulation PkgConfig::CRITERION ${CMAKE_DL_LIBS})
+henge_test_program(test_mixed_lists mixed/releases.c mixed/test_mixed_lists.c mixed/test_mixed_stores.c)
+target_link_libraries(test_mixed_lists PRIVATE fleet PkgConfig::CRITERION)
 
 henge_compat_test(build released)
 henge_compat_test(daemons daemons.sh WAITS 50

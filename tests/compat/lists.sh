@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# tests/compat/lists.sh BUILD COMMIT PROGRAM: runs the tests of mixed/fleet.h together with that release.
+# tests/compat/lists.sh BUILD COMMIT PROGRAM: runs the tests of mixed/releases.h together with that release.
 # Exit code 77: the repository has no history of that release.
 set -euo pipefail
 released=$("$(dirname "$0")/released" "$1" "$2")

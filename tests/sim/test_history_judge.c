@@ -1,7 +1,7 @@
 /* The judge of histories must accept sound maintenance, and must report each kind of wrong state.
  * Most of these tests produce one by lying to it about what has happened. */
 #include "tools/sim/history/cluster/actions.h"
-#include "tools/sim/history/fleet/inspection.h"
+#include "tools/sim/history/cluster/inspection.h"
 #include "tools/sim/history/judge/checks.h"
 #include "tools/sim/history/judge/judge.h"
 #include <criterion/criterion.h>
@@ -99,10 +99,10 @@ Test(history_judge, newcomers_do_not_make_a_leave_safe) {
 
 Test(history_judge, tables_differ) {
     found(&cache);
-    machine_stop(&servers[3]->machine, MACHINE_OFF);
-    machine_set_seeds(&servers[3]->machine, &(struct machine_seeds){.count = 0});
-    machine_connect(&cluster->fleet, &servers[3]->machine);
-    machine_start(&servers[3]->machine);
+    daemon_stop(servers[3], MACHINE_OFF);
+    daemon_set_seeds(servers[3], &(struct machine_seeds){.count = 0});
+    cluster_connect(cluster, servers[3]);
+    daemon_start(servers[3]);
     judge_review(cluster);
     finish_with(1U << FINDING_TABLES_DIFFER);
 }

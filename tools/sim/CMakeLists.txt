@@ -57,24 +57,29 @@ add_library(sim_runs STATIC report/broadcast_measures.c report/impact_measures.c
     report/copy_measures.c report/epoch_measures.c report/timeline_gather.c report/chart.c report/timeline_svg.c report/timeline_text.c ${catalog})
 target_link_libraries(sim_runs PUBLIC sim sim_checkers impact PkgConfig::JANSSON)
 
+# Whole nodes in simulated time, and a model storage engine: for the histories, the oracles, the
+# tests of mixed releases and bench_transfers.
+add_library(fleet STATIC fleet/directories.c fleet/engine.c fleet/fleet.c fleet/library.c
+    fleet/requests.c)
+target_link_libraries(fleet PUBLIC runtime transfers simulation ${CMAKE_DL_LIBS})
+
 # Histories of maintenance. They run whole nodes, which load and save henged's lists of members.
 set(admin_sources common/clock.c common/json_tools.c common/utf8.c events/former_members.c
     events/known_members.c support/log.c)
 list(TRANSFORM admin_sources PREPEND ${PROJECT_SOURCE_DIR}/admin/)
 add_library(sim_history STATIC
     history/directed.c history/history.c history/random_shape.c history/settings.c
-    history/directed_store.c history/store/engine.c history/store/gate.c history/store/procedures.c
+    history/directed_store.c history/store/application.c history/store/gate.c history/store/procedures.c
     history/directed_quorum.c history/store/copies.c history/store/former_members.c
     history/store/departures.c history/store/empty_servers.c history/store/growth.c history/store/outages.c
-    history/store/repairs.c history/store/requests.c history/store/store.c
+    history/store/repairs.c history/store/store.c
     history/store/mounts.c history/store/stalls.c history/store/wrong_disks.c
     history/operator/episodes.c history/operator/maintenance.c
     history/judge/checks.c history/judge/judge.c
-    history/cluster/actions.c history/cluster/cluster.c history/cluster/findings.c
-    history/fleet/directories.c history/fleet/fleet.c history/fleet/inspection.c
-    history/fleet/member_files.c
+    history/cluster/actions.c history/cluster/cluster.c history/cluster/daemon.c
+    history/cluster/findings.c history/cluster/inspection.c history/cluster/member_files.c
     ${admin_sources})
-target_link_libraries(sim_history PUBLIC sim runtime transfers simulation PkgConfig::JANSSON)
+target_link_libraries(sim_history PUBLIC sim fleet PkgConfig::JANSSON)
 
 add_executable(henge_sim command.c command_history.c henge_sim.c signals.c)
 set_target_properties(henge_sim PROPERTIES OUTPUT_NAME henge-sim HENGE_USES_LTO ON

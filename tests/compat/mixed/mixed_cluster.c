@@ -14,18 +14,15 @@
 #include "tools/sim/scenario/scenario.h"
 #include <err.h>
 #include <string.h>
-#include <sys/resource.h>
 
 #define TICK_NS NS_PER_MS
 
 enum { POLLS_PER_TICK = 100, WINDOW_BYTES = 256 * 1024 };
 
 struct mixed_host {
-    uint64_t due_ns;
     uint64_t requests_ns; /* when it next sends requests, as in tools/sim/engine/hints.c */
     uint64_t paused_until_ns;
     uint32_t overdue; /* the server that has not answered, or SIM_NOBODY */
-    bool is_machine_down;
     struct mixed_member member;
 };
 
@@ -40,31 +37,21 @@ static bool is_active(const struct sim_action *action) {
            (action->duration_ns == 0 || world.now_ns < action->at_ns + action->duration_ns);
 }
 
-static struct simnet_link link_of(void *context, uint32_t from, uint32_t to) {
-    bool is_down = hosts[from].is_machine_down || hosts[to].is_machine_down;
-    uint64_t delay_ns = TICK_NS;
-    (void)context;
+static void degrade(uint32_t from, uint32_t to, struct simnet_link *link) {
     for (size_t i = 0; i < scenario.count; i++) {
         const struct sim_action *action = &scenario.actions[i];
         if (sim_is_of_links(action->kind) && is_active(action) &&
             sim_hosts_has(&action->who, from) && sim_hosts_has(&action->other, to)) {
-            is_down |= action->kind == SIM_CUT;
-            delay_ns = time_later(delay_ns, TICK_NS + (uint64_t)action->amount);
+            link->faults |= action->kind == SIM_CUT ? SIMNET_DOWN : 0;
+            link->datagram_delay_ns = link->stream_delay_ns =
+                time_later(link->stream_delay_ns, TICK_NS + (uint64_t)action->amount);
         }
     }
-    return (struct simnet_link){.faults = is_down ? SIMNET_DOWN : 0,
-                                .datagram_delay_ns = delay_ns,
-                                .stream_delay_ns = delay_ns};
-}
-
-static void on_input(void *context, uint32_t host, uint64_t at_ns) {
-    (void)context;
-    hosts[host].due_ns = time_earlier(hosts[host].due_ns, at_ns);
 }
 
 static enum reach_state state_of(const void *context, uint32_t host) {
     (void)context;
-    return hosts[host].member.runtime != NULL ? REACH_WORKING : REACH_DOWN;
+    return hosts[host].member.machine.node != NULL ? REACH_WORKING : REACH_DOWN;
 }
 
 static bool is_owner(const void *context, uint32_t host) {
@@ -74,7 +61,7 @@ static bool is_owner(const void *context, uint32_t host) {
 
 static bool delivers(const void *context, uint32_t from, uint32_t to) {
     (void)context;
-    return link_of(NULL, from, to).faults == 0;
+    return (fleet_link(&world.fleet, from, to).faults & SIMNET_DOWN) == 0;
 }
 
 /* The run. */
@@ -84,17 +71,14 @@ static bool is_due(uint64_t at_ns) {
 }
 
 static void act(const struct sim_action *action, struct mixed_host *host) {
-    if (action->kind == SIM_START && host->member.runtime == NULL) {
-        host->is_machine_down = false;
-        host->due_ns = world.now_ns;
+    if (action->kind == SIM_START && host->member.machine.node == NULL) {
         mixed_member_start(&host->member, &world, action->amount);
     } else if (action->kind == SIM_PAUSE) {
         host->paused_until_ns = world.now_ns + action->duration_ns;
     } else if (action->kind == SIM_CRASH) {
-        host->is_machine_down = true; /* nothing is sent while it exits */
-        mixed_member_stop(&host->member);
-        host->is_machine_down = !(action->flag & SIM_CRASH_PROCESS) &&
-                                hash64_pair(host->member.number, scenario.settings.seed) % 2 == 0;
+        const bool is_off = !(action->flag & SIM_CRASH_PROCESS) &&
+                            hash64_pair(host->member.machine.host, scenario.settings.seed) % 2 == 0;
+        mixed_member_stop(&host->member, is_off ? MACHINE_OFF : MACHINE_IDLE);
     }
 }
 
@@ -109,22 +93,21 @@ static void apply_actions(void) {
         }
     }
     if (has_changed) {
-        simnet_links_changed(world.network);
+        simnet_links_changed(world.fleet.network);
         impact_truth(world.impact, &truth);
     }
 }
 
 static void send_requests(struct mixed_host *host) {
-    const uint32_t client = host->member.number;
+    const uint32_t client = host->member.machine.host;
     if (host->overdue != SIM_NOBODY) {
         mixed_member_hint(&host->member, host->overdue);
-        host->due_ns = world.now_ns;
     }
     host->overdue = SIM_NOBODY;
     host->requests_ns = world.now_ns + scenario.settings.hint_interval_ns;
     for (uint32_t i = 0; i < SIM_REQUESTS_PER_INTERVAL && host->overdue == SIM_NOBODY; i++) {
         const uint32_t server = (uint32_t)random_below(&scenario.random, scenario.settings.hosts);
-        const bool answers = hosts[server].member.runtime != NULL &&
+        const bool answers = hosts[server].member.machine.node != NULL &&
                              delivers(NULL, client, server) && delivers(NULL, server, client);
         if (!answers && is_owner(NULL, server) && member_set_has(host->member.alive, server)) {
             host->overdue = server;
@@ -136,22 +119,23 @@ static void run_host(struct mixed_host *host) {
     if (host->requests_ns <= world.now_ns) {
         send_requests(host);
     }
-    for (uint32_t i = 0; i < POLLS_PER_TICK && host->due_ns <= world.now_ns; i++) {
-        const uint64_t due_ns = mixed_member_poll(&host->member, &world);
-        host->due_ns = time_earlier(due_ns, simnet_input_ns(world.network, host->member.number));
+    for (uint32_t i = 0; i < POLLS_PER_TICK && host->member.machine.due_ns <= world.fleet.now_ns;
+         i++) {
+        mixed_member_poll(&host->member, &world);
     }
 }
 
 static void run(void) {
+    const uint64_t start_ns = world.fleet.now_ns;
     for (; world.now_ns < scenario.duration_ns; world.now_ns += TICK_NS) {
-        simnet_set_time(world.network, world.now_ns);
+        fleet_set_time(&world.fleet, start_ns + world.now_ns);
         impact_advance(world.impact, world.now_ns);
         if (is_due(scenario.mark_ns)) {
             impact_mark(world.impact);
         }
         apply_actions();
         for (uint32_t i = 0; i < scenario.settings.hosts; i++) {
-            if (hosts[i].member.runtime != NULL && hosts[i].paused_until_ns <= world.now_ns) {
+            if (hosts[i].member.machine.node != NULL && hosts[i].paused_until_ns <= world.now_ns) {
                 run_host(&hosts[i]);
             }
         }
@@ -162,11 +146,11 @@ static void run(void) {
 static json_t *counters_json(void) {
     json_int_t pauses = 0, unreadable = 0;
     for (uint32_t i = 0; i < scenario.settings.hosts; i++) {
-        const struct mixed_member *member = &hosts[i].member;
+        const struct machine *machine = &hosts[i].member.machine;
         struct henge_stats stats = {.size_bytes = sizeof(stats)};
-        if (member->runtime != NULL &&
-            member->library->stats_get(member->node, &stats) != HENGE_OK) {
-            errx(2, "%s returns no statistics", member->library->path);
+        if (machine->node != NULL &&
+            MACHINE_CALL(machine, stats_get)(machine->node, &stats) != HENGE_OK) {
+            errx(2, "%s returns no statistics", machine->name);
         }
         pauses += (json_int_t)stats.pauses;
         unreadable += (json_int_t)(stats.packets_malformed + stats.packets_unknown);
@@ -201,16 +185,13 @@ static void read_scenario(void) {
     }
 }
 
-static void create_world(const struct library libraries[2]) {
+static void create_world(void *const libraries[2]) {
     const struct sim_settings *settings = &scenario.settings;
-    const struct simnet_options options = {.hosts = settings->hosts,
-                                           .window_bytes = WINDOW_BYTES,
-                                           .seed = settings->seed,
-                                           .link = link_of,
-                                           .on_input = on_input,
-                                           .reports_closed_ports = true};
     world.settings = settings;
-    world.network = simnet_create(&options);
+    fleet_init(&world.fleet, &(struct fleet_options){.hosts = settings->hosts,
+                                                     .window_bytes = WINDOW_BYTES,
+                                                     .seed = settings->seed,
+                                                     .degrade = degrade});
     world.impact =
         impact_create(settings->hosts, settings->zones > 0 ? (uint32_t)settings->zones : 1);
     if (world.impact == NULL) {
@@ -218,8 +199,10 @@ static void create_world(const struct library libraries[2]) {
     }
     hosts = sim_zeroed(settings->hosts, sizeof(*hosts));
     for (uint32_t i = 0; i < settings->hosts; i++) {
-        hosts[i].member.library = &libraries[(i + settings->seed) % 2];
-        hosts[i].member.number = i;
+        struct machine *machine = &hosts[i].member.machine;
+        snprintf(machine->name, sizeof(machine->name), "n%u", i);
+        machine->library = libraries[(i + settings->seed) % 2];
+        machine_connect(&world.fleet, machine, i);
         hosts[i].overdue = SIM_NOBODY;
         hosts[i].requests_ns = settings->hint_interval_ns > 0
                                    ? random_below(&scenario.random, settings->hint_interval_ns)
@@ -228,18 +211,11 @@ static void create_world(const struct library libraries[2]) {
 }
 
 int main(int argc, char **argv) {
-    static struct library libraries[2];
     struct impact_result result;
-    struct rlimit files;
     if (argc != 3) {
         errx(2, "usage: mixed_cluster LIBHENGE.SO LIBHENGE.SO <SCENARIO");
     }
-    if (getrlimit(RLIMIT_NOFILE, &files) == 0) { /* each runtime has a few descriptors */
-        files.rlim_cur = files.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &files);
-    }
-    library_load(&libraries[0], argv[1]);
-    library_load(&libraries[1], argv[2]);
+    void *const libraries[] = {library_load(argv[1]), library_load(argv[2])};
     read_scenario();
     create_world(libraries);
     run();

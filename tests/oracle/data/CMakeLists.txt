@@ -1,13 +1,13 @@
 # The data oracle: a replicated store on real runtimes under random faults. See main.c.
 set(DATA_ORACLE_SOURCES
-    application.c data_dir.c directed.c faults.c handoffs.c liveness.c member.c network.c older.c
+    application.c directed.c faults.c handoffs.c liveness.c member.c network.c older.c
     no_optional_modes.c only.c safety.c scenario.c tally.c trace.c view.c world.c writes.c
     quorum/requests.c quorum/copies.c quorum/counts.c quorum/departures.c quorum/losses.c)
 
 add_library(data_oracle_objects OBJECT ${DATA_ORACLE_SOURCES})
 target_include_directories(data_oracle_objects
     PUBLIC ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
-target_link_libraries(data_oracle_objects PUBLIC simulation ${CMAKE_DL_LIBS})
+target_link_libraries(data_oracle_objects PUBLIC fleet)
 add_executable(data_oracle main.c)
 target_link_libraries(data_oracle PRIVATE data_oracle_objects transfers)
 

@@ -94,11 +94,31 @@ void faults_isolate(const struct member *member, uint64_t until_ms) {
 
 void faults_lose_packets(struct member *member) {
     (void)member;
-    world.loss_percent = draw_between(DICE_SCHEDULE, 5, 50);
+    world.fleet.links.loss_percent = draw_between(DICE_SCHEDULE, 5, 50);
     world.network_heals_ms = faults_end_ms();
     tally("faults", "packet loss");
-    trace(NULL, "FAULT %u%% packet loss until %.2f", world.loss_percent,
+    trace(NULL, "FAULT %u%% packet loss until %.2f", world.fleet.links.loss_percent,
           seconds(world.network_heals_ms));
+}
+
+static void thin_links(struct member *) {
+    world.fleet.links.bytes_per_s = 8000U << roll(4);
+    world.network_heals_ms = faults_end_ms();
+    tally("faults", "thin links");
+    trace(NULL, "FAULT each link carries %u B/s until %.2f", world.fleet.links.bytes_per_s,
+          seconds(world.network_heals_ms));
+}
+
+/* The manual assumes that gossip takes less than a quarter of keep_ms, and only the default leaves
+ * time for a delay. */
+static void delay_gossip(struct member *) {
+    if (world.parameters.keep_ms == 0) {
+        world.fleet.links.gossip_delay_ms = draw_between(DICE_SCHEDULE, 200, 2000);
+        world.network_heals_ms = faults_end_ms();
+        tally("faults", "slow gossip");
+        trace(NULL, "FAULT gossip is delayed by %u ms until %.2f",
+              world.fleet.links.gossip_delay_ms, seconds(world.network_heals_ms));
+    }
 }
 
 /* --- Processes --- */
@@ -166,6 +186,7 @@ void faults_outlast_tombstones(struct member *member) {
     tally("faults", "expired tombstones");
     trace(NULL, "FAULT the clocks advance past the tombstone lifetime");
     world.skipped_ms += TOMBSTONE_MS + 300000;
+    network_tick();
 }
 
 /* --- The operator --- */
@@ -200,7 +221,7 @@ void faults_drain_once(struct member *member) {
     trace(member, "FAULT drain, whatever remains");
     member->may_drain = true;
     member_enter(member);
-    require(henge_node_set_ring_state(member->node, HENGE_RING_DRAINING),
+    require(henge_node_set_ring_state(member->machine.node, HENGE_RING_DRAINING),
             "henge_node_set_ring_state");
 }
 
@@ -216,9 +237,10 @@ static void drain(struct member *member) {
         trace(member, "FAULT drain aborted");
         member->should_drain = false;
         member_enter(member);
-        require(henge_node_set_ring_state(member->node, HENGE_RING_ACTIVE),
+        require(henge_node_set_ring_state(member->machine.node, HENGE_RING_ACTIVE),
                 "henge_node_set_ring_state");
-        require(henge_node_keep_ring_settings(member->node), "henge_node_keep_ring_settings");
+        require(henge_node_keep_ring_settings(member->machine.node),
+                "henge_node_keep_ring_settings");
     }
 }
 
@@ -227,7 +249,7 @@ void faults_set_weight(struct member *member, uint32_t weight, bool is_configure
     trace(member, "FAULT weight %u%s", weight, is_configured ? ", also in its configuration" : "");
     member->weight = is_configured ? weight : member->weight;
     member_enter(member);
-    require(henge_node_set_weight(member->node, weight), "henge_node_set_weight");
+    require(henge_node_set_weight(member->machine.node, weight), "henge_node_set_weight");
 }
 
 static void change_weight(struct member *member) {
@@ -240,7 +262,7 @@ static void change_weight(struct member *member) {
 void faults_set_health(struct member *member, enum henge_health health) {
     trace(member, "FAULT health: %s", henge_health_text(health));
     member_enter(member);
-    require(henge_node_set_health(member->node, health), "henge_node_set_health");
+    require(henge_node_set_health(member->machine.node, health), "henge_node_set_health");
 }
 
 static void change_health(struct member *member) {
@@ -254,7 +276,8 @@ static void change_metadata(struct member *member) {
     text_append(&value, "%" PRIu64, world.now_ms);
     trace(member, "FAULT metadata change");
     member_enter(member);
-    require(henge_node_set_metadata(member->node, "note", value.chars), "henge_node_set_metadata");
+    require(henge_node_set_metadata(member->machine.node, "note", value.chars),
+            "henge_node_set_metadata");
 }
 
 enum ring {
@@ -298,9 +321,9 @@ static void install(struct member *installer, enum ring ring, member_set candida
     world.installed_version++;
     trace(installer, "FAULT installs ring %" PRIu64 ":%s", world.installed_version, text.chars);
     member_enter(installer);
-    require(
-        henge_node_install_ring(installer->node, world.installed_version, entries, count, NULL, 0),
-        "henge_node_install_ring");
+    require(henge_node_install_ring(installer->machine.node, world.installed_version, entries,
+                                    count, NULL, 0),
+            "henge_node_install_ring");
 }
 
 /* The storage policy, which a quorum store needs, does not apply to an installed ring. */
@@ -315,6 +338,8 @@ static void install_ring(struct member *member) {
 const struct fault gossip_faults[] = {
     FAULT(faults_partition, 8, 1, 70),
     FAULT(faults_lose_packets, 1, 1, 30),
+    FAULT(thin_links, 1, 1, 30),
+    FAULT(delay_gossip, 2, 1, 30),
     FAULT(faults_crash, 5, 3, 60),
     FAULT(faults_restart, 3, 3, 50),
     FAULT(faults_pause, 2, 2, 50),

@@ -43,7 +43,8 @@ static bool sees(const struct member *observer, const struct member *member) {
 static bool depends_on(const struct member *member, const struct member *holder) {
     for (uint32_t key = 0; key < KEYS; key++) {
         if (set_has(view_owners(member, key).current, member->index) &&
-            (world.keys[key].settled & holder->disk[key] & ~member->disk[key]) != 0) {
+            (world.keys[key].settled & holder->rows[key].records & ~member->rows[key].records) !=
+                0) {
             return true;
         }
     }
@@ -55,8 +56,9 @@ static bool depends_on(const struct member *member, const struct member *holder)
 static void resume_fetches(struct member *member, uint32_t copy_ms) {
     world.parameters.copy_ms = copy_ms;
     member->copy_due_ms = 0;
-    for (uint32_t i = 0; i < 2 * FETCHES_MAX; i++) {
-        member->fetches[i].due_ms = 0;
+    member->engine.options.fetch_ms = copy_ms;
+    for (uint32_t i = 0; i < member->engine.fetches_count; i++) {
+        member->engine.fetches[i].due_ns = 0;
     }
 }
 
@@ -69,9 +71,9 @@ static void late_witness(void) {
     world.parameters.copy_ms = UINT32_MAX;
     start_without_data_dir(filler);
     member_enter(filler);
-    require(henge_transfers_initialize(filler->transfers), "henge_transfers_initialize");
+    require(henge_transfers_initialize(filler->engine.transfers), "henge_transfers_initialize");
     filler->poll_due_ns = 0;
-    AWAIT(application_fetches(filler) > 0);
+    AWAIT(filler->engine.fetches_count > 0);
     start(witness);
     AWAIT(filler->is_informed && view_ring_size(filler) == 2);
     world_run(2000);
@@ -122,7 +124,7 @@ static void begin_drain(struct member *member) {
  * one that has inherited some of its settled writes. */
 static struct member *drain_to_heir(void) {
     uint32_t key = 0;
-    while (key < KEYS - 1 && (world.keys[key].settled & world.members[0].disk[key]) == 0) {
+    while (key < KEYS - 1 && (world.keys[key].settled & world.members[0].rows[key].records) == 0) {
         key++;
     }
     application_drained_stop = STOP_POWER_LOSS;
@@ -173,7 +175,7 @@ static void pending_heir(void) {
     struct member *heir = &world.members[2], *filler = &world.members[1];
     begin_drain(filler);
     begin_drain(&world.members[0]);
-    AWAIT(application_fetches(heir) > 0);
+    AWAIT(heir->engine.fetches_count > 0);
     filler->stalled_until_ms = NEVER;
     AWAIT(world.members[0].is_retired);
     crash(heir);
@@ -187,7 +189,7 @@ static void pending_heir(void) {
 static bool has_lone_write(const struct member *member, const struct member *owner) {
     for (uint32_t key = 0; key < KEYS; key++) {
         if (world.keys[key].settled_owners == set_of(owner->index) &&
-            (world.keys[key].acknowledged & member->disk[key]) != 0) {
+            (world.keys[key].acknowledged & member->rows[key].records) != 0) {
             return true;
         }
     }

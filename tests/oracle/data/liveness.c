@@ -15,7 +15,8 @@ static bool is_overdue;
 #define UNMET(report) (is_overdue ? (report) : (void)0, false)
 
 static bool has_key(const struct member *member, uint32_t key) {
-    return henge_transfers_has(member->transfers, world.keys[key].hash - 1, world.keys[key].hash);
+    return henge_transfers_has(member->engine.transfers, world.keys[key].hash - 1,
+                               world.keys[key].hash);
 }
 
 static bool sees_roster(const struct member *member, member_set roster) {
@@ -30,27 +31,19 @@ static bool sees_roster(const struct member *member, member_set roster) {
 
 static bool has_no_fetch(const struct member *member, member_set roster) {
     (void)roster;
-    for (uint32_t i = 0; i < 2 * FETCHES_MAX; i++) {
-        const struct fetch *fetch = &member->fetches[i];
-        struct henge_transfer_event event = {0};
-        if (fetch->is_live) {
-            return UNMET(fail(FAILURE_STUCK,
-                              "%s cannot finish #%" PRIu64 " (%08" PRIx64 ", %08" PRIx64
-                              "]: read %s, %u down",
-                              member->name, fetch->id, fetch->after >> 32, fetch->until >> 32,
-                              text_of_set(fetch->read).chars,
-                              henge_transfers_find(member->transfers, fetch->id, &event) == HENGE_OK
-                                  ? event.sources_down
-                                  : 0));
-        }
-    }
-    return true;
+    const struct henge_transfer_event *event = &member->engine.fetches[0].sources.event;
+    return member->engine.fetches_count == 0 ||
+           UNMET(fail(FAILURE_STUCK,
+                      "%s cannot finish #%" PRIu64 " (%08" PRIx64 ", %08" PRIx64
+                      "]: %u sources, %u down",
+                      member->name, event->id, event->after >> 32, event->until >> 32,
+                      event->sources_count, event->sources_down));
 }
 
 static bool is_active(const struct member *member, member_set roster) {
     const struct statuses statuses = view_statuses(member);
     uint16_t slot = HENGE_NO_SLOT;
-    const size_t count = henge_transfers_waits_for(member->transfers, &slot, 1);
+    const size_t count = henge_transfers_waits_for(member->engine.transfers, &slot, 1);
     if (count > 0 || member->should_drain || (roster & ~statuses.active) != 0) {
         const struct member *first = count > 0 ? view_member(member, slot) : NULL;
         return UNMET(fail(FAILURE_STUCK, "%s is %s, sees %s not ACTIVE and waits for %zu (%s)",
@@ -100,7 +93,7 @@ static bool is_on_owners(uint32_t key, member_set owners) {
     write_set on_at_least[HENGE_ROUTE_OWNERS_MAX + 1] = {UINT64_MAX};
     for (uint32_t i = 0; i < world.stores_used; i++) {
         for (uint32_t copies = needed; copies > 0 && set_has(owners, i); copies--) {
-            on_at_least[copies] |= on_at_least[copies - 1] & world.members[i].disk[key];
+            on_at_least[copies] |= on_at_least[copies - 1] & world.members[i].rows[key].records;
         }
     }
     const write_set missing =
@@ -113,7 +106,7 @@ static bool is_on_owners(uint32_t key, member_set owners) {
 
 static bool is_only_on_owners(uint32_t key, member_set owners) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
-        const write_set surplus = world.members[i].disk[key] & world.keys[key].acknowledged;
+        const write_set surplus = world.members[i].rows[key].records & world.keys[key].acknowledged;
         if (surplus != 0 && !set_has(owners, i) && !world.members[i].has_old_disk) {
             return UNMET(fail_writes(FAILURE_SURPLUS, key, surplus,
                                      "%s keeps a write although the owners are %s",
@@ -151,7 +144,7 @@ static bool misses_holder(const struct member *member, const struct member *hold
     static struct henge_condition_state active[HENGE_CONDITIONS_MAX];
     size_t count;
     active[0].size_bytes = sizeof(active[0]);
-    require(henge_conditions_get(member->node, active, HENGE_CONDITIONS_MAX, &count),
+    require(henge_conditions_get(member->machine.node, active, HENGE_CONDITIONS_MAX, &count),
             "henge_conditions_get");
     for (size_t i = 0; i < count; i++) {
         if (strcmp(active[i].name, "holders_missing") == 0) {
@@ -168,7 +161,7 @@ static bool needs_eviction(const struct member *dead) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
         struct henge_stats stats = {.size_bytes = sizeof(stats)};
         if (world.members[i].state == MEMBER_SERVING &&
-            henge_stats_get(world.members[i].node, &stats) == HENGE_OK &&
+            henge_stats_get(world.members[i].machine.node, &stats) == HENGE_OK &&
             stats.transfers_is_blocked && strcmp(stats.transfers_waiting_for, dead->name) == 0) {
             return true;
         }
@@ -197,7 +190,8 @@ static void evict_retired_owners(void) {
             tally("members", is_holder ? "evicted as a holder" : "evicted after a forgotten leave");
             trace(member, "evicts %s", world.members[i].name);
             member_enter(member);
-            const enum henge_status status = henge_node_evict(member->node, world.members[i].name);
+            const enum henge_status status =
+                henge_node_evict(member->machine.node, world.members[i].name);
             require(is_holder && status == HENGE_NOT_FOUND ? HENGE_OK : status, "henge_node_evict");
         }
     }
@@ -213,7 +207,7 @@ static void initialize_store(void) {
         return;
     }
     member_enter(member);
-    if (henge_transfers_initialize(member->transfers) == HENGE_OK) {
+    if (henge_transfers_initialize(member->engine.transfers) == HENGE_OK) {
         trace(member, "initializes the store");
     }
     member->poll_due_ns = 0;
@@ -267,7 +261,7 @@ static bool has_own_keys(const struct member *member, member_set survivors) {
         const bool has_complete_source = (state->settled_owners & owners) != 0;
         if (set_has(owners, member->index) && (state->settled_owners & survivors) != 0 &&
             ((has_complete_source && !has_key(member, key)) ||
-             (state->settled & ~member->disk[key]) != 0)) {
+             (state->settled & ~member->rows[key].records) != 0)) {
             return UNMET(fail(FAILURE_REREPLICATION, "%s has not restored key %u from %s",
                               member->name, key,
                               text_of_set(state->settled_owners & survivors).chars));

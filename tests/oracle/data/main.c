@@ -3,7 +3,7 @@
  * liveness.h the checks. optional_modes.h is how the replication layer adds its modes.
  *
  * Exit code 0: every seed passed. 1: a seed failed. 2: wrong usage or no temporary directory. */
-#include "tests/oracle/data/data_dir.h"
+#include "tools/sim/fleet/directories.h"
 #include "tests/oracle/data/directed.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/only.h"
@@ -270,17 +270,15 @@ static bool run_seeds(const struct options *options, const char *program, struct
 
 int main(int argc, char **argv) {
     struct options options = {.first_seed = 1, .run = scenario_run};
-    char in_memory[] = "/dev/shm/henge-data-oracle-XXXXXX";
-    char on_disk[] = "/tmp/henge-data-oracle-XXXXXX";
+    char directory[DIRECTORY_ROOT_BYTES];
     if (!parse_options(argc, argv, &options)) {
         fprintf(stderr, "%s%s", usage, optional_modes.usage);
         return 2;
     }
     struct result *result =
         mmap(NULL, sizeof(*result), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    const char *directory = mkdtemp(in_memory) != NULL ? in_memory : mkdtemp(on_disk);
-    if (result == MAP_FAILED || !tally_open() || directory == NULL) {
-        perror("data_oracle: cannot set up shared memory or a temporary directory");
+    if (result == MAP_FAILED || !tally_open()) {
+        perror("data_oracle: cannot set up shared memory");
         return 2;
     }
 #ifdef M_MMAP_THRESHOLD /* Large tables stay almost empty, and calloc does not touch new mappings. */
@@ -288,11 +286,9 @@ int main(int argc, char **argv) {
     mallopt(M_TRIM_THRESHOLD, 1 << 30);
 #endif
     setvbuf(stdout, NULL, _IOLBF, 0); /* keeps the trace up to a crash */
+    directory_create_root(directory);
     world.directory = directory;
     const bool has_passed = run_seeds(&options, argv[0], result);
-    for (uint32_t i = 0; i < STORES_MAX; i++) {
-        data_dir_remove(member_data_dir(directory, i).chars);
-    }
-    rmdir(directory);
+    directory_destroy(directory);
     return has_passed ? 0 : 1;
 }

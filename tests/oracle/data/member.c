@@ -1,10 +1,8 @@
 /* tests/oracle/data/member.c - see member.h. */
 #include "tests/oracle/data/member.h"
-#include "tests/oracle/data/data_dir.h"
-#include "tests/oracle/data/network.h"
+#include "tools/sim/fleet/directories.h"
 #include "tests/oracle/data/quorum/copies.h"
 #include "tests/oracle/data/view.h"
-#include "tools/sim/history/store/torn_save.h"
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -50,14 +48,8 @@ void member_add(uint32_t index, uint64_t delay_ms) {
 
 /* --- Starting --- */
 
-static uint64_t wall_ms(void *context) {
-    const struct member *member = context;
-    return world_wall_ms() + (uint64_t)member->clock_ahead_ms;
-}
-
-static void log_line(void *context, enum henge_log_level level, const char *line) {
-    const struct member *member = context;
-    (void)level;
+void member_log(const struct machine *machine, const char *line) {
+    const struct member *member = member_on(machine);
     if (member->state != MEMBER_DOWN && !is_client(member)) {
         trace(member, "log: %s", line);
     }
@@ -75,7 +67,7 @@ static void set_number(struct henge_config *config, const char *key, uint32_t nu
 
 static struct text address_text(uint32_t index) {
     struct text text = {""};
-    text_append(&text, "127.0.0.1:%u", NETWORK_FIRST_PORT + index);
+    text_append(&text, "127.0.0.1:%u", SIMNET_FIRST_PORT + index);
     return text;
 }
 
@@ -126,22 +118,12 @@ static void configure(const struct member *member, struct henge_config *config) 
 }
 
 static void start(struct member *member) {
-    const struct henge_transport_adapter adapter = network_adapter(member);
-    const struct henge_clock clock = {
-        .size_bytes = sizeof(clock), .context = member, .wall_ms = wall_ms, .is_simulated = true};
-    const struct henge_log log = {.size_bytes = sizeof(log),
-                                  .context = member,
-                                  .level = tracing.is_debug ? HENGE_LOG_DEBUG : HENGE_LOG_INFO,
-                                  .write = tracing.is_verbose ? log_line : NULL};
-    const struct henge_runtime_options options = {.size_bytes = sizeof(options),
-                                                  .allocator =
-                                                      member->wants_older ? &older_allocator : NULL,
-                                                  .log = &log,
-                                                  .clock = &clock,
-                                                  .transport = &adapter};
+    struct machine *machine = &member->machine;
     struct henge_config config;
     member->is_older = member->wants_older;
-    world.current = member;
+    machine->library = member->is_older ? older_library : NULL;
+    machine->allocator = member->is_older ? &older_allocator : NULL;
+    world.fleet.current = machine;
     world.mode->prepare(member);
     world.last_lifecycle_ms = world.now_ms;
     member->starts++;
@@ -151,16 +133,9 @@ static void start(struct member *member) {
     member->is_powered_off = false;
     member->timeout_ms = world.now_ms + JOIN_TIMEOUT_MS;
     member->maintain_ms = world.now_ms + draw(DICE_APPLICATION, MAINTAIN_MS);
-    network_changed();
-    require(henge_runtime_create(&config, &options, &member->runtime, NULL, 0),
-            "henge_runtime_create");
-    require(henge_runtime_start(member->runtime), "henge_runtime_start");
-    member_enter(member);
-    require(henge_node_create(member->runtime, &config, &member->node, NULL, 0),
-            "henge_node_create");
-    require(henge_reader_create(member->node, "store", &member->reader), "henge_reader_create");
-    const enum henge_status status = henge_node_join(member->node, NULL, 0, 0);
-    require(status == HENGE_TIMEOUT ? HENGE_OK : status, "henge_node_join");
+    member->runtime_due_ns = 0;
+    machine_start(machine, &config);
+    machine_join(machine);
 }
 
 /* --- Stopping --- */
@@ -173,14 +148,11 @@ static void close_application(struct member *member) {
 }
 
 static void destroy(struct member *member) {
-    world.current = member;
+    world.fleet.current = &member->machine;
     world.last_lifecycle_ms = world.now_ms;
     member->state = MEMBER_DOWN; /* from here on, the network drops what it sends */
     close_application(member);
-    henge_reader_destroy(member->reader);
-    henge_node_destroy(member->node);
-    henge_runtime_destroy(member->runtime);
-    member->runtime = NULL;
+    machine_stop(&member->machine, MACHINE_IDLE);
 }
 
 void member_stop(struct member *member, enum stop stop, uint64_t start_ms) {
@@ -191,24 +163,23 @@ void member_stop(struct member *member, enum stop stop, uint64_t start_ms) {
     if (stop == STOP_LEAVE) {
         member_enter(member);
         close_application(member);
-        const enum henge_status status = henge_node_leave(member->node, 0);
+        const enum henge_status status = henge_node_leave(member->machine.node, 0);
         require(status == HENGE_TIMEOUT ? HENGE_OK : status, "henge_node_leave");
         member->state = MEMBER_LEAVING;
         member->timeout_ms = world.now_ms + LEAVE_MS;
     } else if (stop == STOP_CLOSE || !member->keeps_data_dir) {
         destroy(member);
     } else {
-        struct saved_file *files = data_dir_save(path.chars);
+        struct saved_file *files = directory_save(path.chars);
         destroy(member);
-        data_dir_restore(path.chars, files);
-        torn_save_leave(path.chars);
+        directory_restore_torn(path.chars, files);
     }
     member->is_powered_off = stop == STOP_POWER_LOSS;
 }
 
 void member_stop_all(void) {
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
-        if (world.members[i].runtime != NULL) {
+        if (world.members[i].machine.runtime != NULL) {
             member_stop(&world.members[i], STOP_CLOSE, NEVER);
         }
     }
@@ -217,15 +188,9 @@ void member_stop_all(void) {
 /* --- The event loop --- */
 
 static void poll_runtime(struct member *member) {
-    const uint64_t now_ns = world_now_ns();
     /* An application with messengers polls the runtime in its own loop. */
-    const int polls_max = world.mode->has_messengers && member->is_open ? 1 : POLLS_MAX;
-    int polls = 0;
-    world.current = member;
-    do {
-        require(henge_runtime_poll(member->runtime, now_ns, &member->runtime_due_ns),
-                "henge_runtime_poll");
-    } while (member->runtime_due_ns <= now_ns && ++polls < polls_max);
+    const uint32_t polls = world.mode->has_messengers && member->is_open ? 1 : POLLS_MAX;
+    member->runtime_due_ns = machine_poll(&member->machine, polls);
 }
 
 void member_enter(struct member *member) {
@@ -235,7 +200,7 @@ void member_enter(struct member *member) {
 
 static void check_descriptors(struct member *member) {
     struct pollfd waits[] = {
-        {.fd = henge_runtime_fd(member->runtime), .events = POLLIN},
+        {.fd = henge_runtime_fd(member->machine.runtime), .events = POLLIN},
         {.fd = member->is_open ? world.mode->fd(member) : -1, .events = POLLIN}};
     if (poll(waits, 2, 0) > 0) {
         member->runtime_due_ns = waits[0].revents != 0 ? 0 : member->runtime_due_ns;
@@ -273,7 +238,7 @@ static void run(struct member *member) {
     }
     if (member->state != MEMBER_LEAVING && member->maintain_ms <= world.now_ms) {
         member->maintain_ms = world.now_ms + MAINTAIN_MS;
-        require(henge_node_maintain(member->node), "henge_node_maintain");
+        require(henge_node_maintain(member->machine.node), "henge_node_maintain");
         member->runtime_due_ns = 0;
     }
     if (world.mode->has_messengers) {
@@ -282,9 +247,9 @@ static void run(struct member *member) {
         check_descriptors(member);
     }
     if (is_application_due(member)) {
-        const uint64_t polls = network_polls(member);
+        const uint64_t polls = simnet_polls(world.fleet.network, member->index);
         world.mode->run(member);
-        if (member->runtime == NULL) {
+        if (member->machine.runtime == NULL) {
             return;
         }
         trace_view(member);
@@ -293,7 +258,7 @@ static void run(struct member *member) {
         }
         check_descriptors(member);
         /* A blocking call has run the runtime, which may now be due earlier. */
-        if (network_polls(member) != polls) {
+        if (simnet_polls(world.fleet.network, member->index) != polls) {
             member->runtime_due_ns = 0;
         }
     }
@@ -312,7 +277,8 @@ void member_tick(struct member *member) {
         member_stop(member, draw(DICE_APPLICATION, 4) == 0 ? STOP_CRASH : STOP_LEAVE,
                     world.now_ms + draw_between(DICE_APPLICATION, 500, 1500));
     } else if (member->paused_until_ms <= world.now_ms &&
-               (member->runtime_due_ns <= world_now_ns() || network_has_input(member) ||
+               (member->runtime_due_ns <= world_now_ns() ||
+                simnet_has_input(world.fleet.network, member->index) ||
                 is_application_due(member))) {
         run(member);
     }

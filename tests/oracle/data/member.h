@@ -23,6 +23,8 @@ void member_stop_all(void);
 void member_tick(struct member *member);
 /* Makes the member's process the executing one. Call it before any blocking call on its node. */
 void member_enter(struct member *member);
+/* Traces a line of its log. */
+void member_log(const struct machine *machine, const char *line);
 
 /* Whether it is serving and not paused. */
 bool member_is_responsive(const struct member *member);

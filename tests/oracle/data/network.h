@@ -4,18 +4,12 @@
 #ifndef TESTS_ORACLE_DATA_NETWORK_H
 #define TESTS_ORACLE_DATA_NETWORK_H
 
-#include "services/simulation/network.h"
 #include "tests/oracle/data/world.h"
 
-enum { NETWORK_FIRST_PORT = SIMNET_FIRST_PORT };
-
+/* Brings the fleet to henge's time. */
 void network_tick(void);
-struct henge_transport_adapter network_adapter(const struct member *member);
-/* How often the member's runtime has polled the network. */
-uint64_t network_polls(const struct member *member);
 /* Whether a request and its response can travel between two members. */
 bool network_connects(const struct member *one, const struct member *other);
-bool network_has_input(const struct member *member);
 /* Retries stalled streams. Call it after a link or a host has changed. */
 void network_changed(void);
 /* Resets the member's connections, and discards the bytes in flight. */

@@ -1,6 +1,5 @@
 /* tests/oracle/data/older.c - see older.h. */
 #include "tests/oracle/data/older.h"
-#include <dlfcn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +8,7 @@
 enum { CLASSES = 31, LEAST_CLASS = 7, PAGE_BYTES = 4096 };
 #define ARENA_BYTES ((size_t)1 << (CLASSES - 1))
 
-static void *library;
+void *older_library;
 static uint8_t *arena;
 static size_t arena_used;
 static void *free_blocks[CLASSES]; /* by the logarithm of their size; each points to the next */
@@ -67,11 +66,7 @@ bool older_owns(const void *handle) {
 /* --- The library --- */
 
 bool older_load(const char *path) {
-    library = dlopen(path, RTLD_NOW | RTLD_LOCAL);
-    if (library == NULL) {
-        fprintf(stderr, "data_oracle: %s\n", dlerror());
-        return false;
-    }
+    older_library = library_load(path);
     arena = mmap(NULL, ARENA_BYTES, PROT_READ | PROT_WRITE,
                  MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (arena == MAP_FAILED) {
@@ -81,23 +76,5 @@ bool older_load(const char *path) {
 }
 
 bool older_is_loaded(void) {
-    return library != NULL;
-}
-
-/* The names are literals, so their addresses serve as the keys of a cache. */
-void (*older_function(const char *name))(void) {
-    static struct cached {
-        const char *name;
-        void (*function)(void);
-    } cache[509];
-    struct cached *cached = &cache[(uintptr_t)name % (sizeof(cache) / sizeof(cache[0]))];
-    if (cached->name != name) {
-        void *symbol = dlsym(library, name);
-        if (symbol == NULL) {
-            abort();
-        }
-        memcpy(&cached->function, &symbol, sizeof(symbol));
-        cached->name = name;
-    }
-    return cached->function;
+    return older_library != NULL;
 }

@@ -9,22 +9,23 @@
 #include "henge/replica.h"
 #include "henge/scan.h"
 #include "henge/topology.h"
+#include "tools/sim/fleet/library.h"
 
+extern void *older_library;
 extern const struct henge_allocator older_allocator;
 
 /* Prints the reason if it returns false. */
 bool older_load(const char *path);
 bool older_is_loaded(void);
 bool older_owns(const void *handle);
-void (*older_function(const char *name))(void);
 
-#define OLDER_IF(condition, name) ((condition) ? (typeof(name) *)older_function(#name) : name)
+#define OLDER_IF(condition, name)                                                                  \
+    ((condition) ? (typeof(name) *)library_find(older_library, #name) : name)
 #define BY_HANDLE(name, ...) OLDER_IF(older_owns(FIRST_OF(__VA_ARGS__, 0)), name)(__VA_ARGS__)
 #define FIRST_OF(first, ...) first
 /* For the calls that have no handle in the arena. */
-#define BY_PROCESS(name, ...) OLDER_IF(world.current->is_older, name)(__VA_ARGS__)
+#define BY_PROCESS(name, ...) OLDER_IF(world.fleet.current->library != NULL, name)(__VA_ARGS__)
 
-#define henge_runtime_create(...) BY_PROCESS(henge_runtime_create, __VA_ARGS__)
 #define henge_update_delete(...) BY_PROCESS(henge_update_delete, __VA_ARGS__)
 #define henge_update_expire(...) BY_PROCESS(henge_update_expire, __VA_ARGS__)
 #define henge_update_info(...) BY_PROCESS(henge_update_info, __VA_ARGS__)
@@ -37,9 +38,6 @@ void (*older_function(const char *name))(void);
 #define henge_members_at(...) BY_HANDLE(henge_members_at, __VA_ARGS__)
 #define henge_members_by_slot(...) BY_HANDLE(henge_members_by_slot, __VA_ARGS__)
 #define henge_members_find(...) BY_HANDLE(henge_members_find, __VA_ARGS__)
-#define henge_node_create(...) BY_HANDLE(henge_node_create, __VA_ARGS__)
-#define henge_node_destroy(...) BY_HANDLE(henge_node_destroy, __VA_ARGS__)
-#define henge_node_join(...) BY_HANDLE(henge_node_join, __VA_ARGS__)
 #define henge_node_leave(...) BY_HANDLE(henge_node_leave, __VA_ARGS__)
 #define henge_node_maintain(...) BY_HANDLE(henge_node_maintain, __VA_ARGS__)
 #define henge_node_set_health(...) BY_HANDLE(henge_node_set_health, __VA_ARGS__)
@@ -47,8 +45,6 @@ void (*older_function(const char *name))(void);
 #define henge_node_set_weight(...) BY_HANDLE(henge_node_set_weight, __VA_ARGS__)
 #define henge_quorum_begin(...) BY_HANDLE(henge_quorum_begin, __VA_ARGS__)
 #define henge_reader_begin(...) BY_HANDLE(henge_reader_begin, __VA_ARGS__)
-#define henge_reader_create(...) BY_HANDLE(henge_reader_create, __VA_ARGS__)
-#define henge_reader_destroy(...) BY_HANDLE(henge_reader_destroy, __VA_ARGS__)
 #define henge_reader_end(...) BY_HANDLE(henge_reader_end, __VA_ARGS__)
 #define henge_replica_create(...) BY_HANDLE(henge_replica_create, __VA_ARGS__)
 #define henge_replica_destroy(...) BY_HANDLE(henge_replica_destroy, __VA_ARGS__)
@@ -66,10 +62,8 @@ void (*older_function(const char *name))(void);
 #define henge_ring_owners(...) BY_HANDLE(henge_ring_owners, __VA_ARGS__)
 #define henge_ring_range_at(...) BY_HANDLE(henge_ring_range_at, __VA_ARGS__)
 #define henge_ring_slot_of(...) BY_HANDLE(henge_ring_slot_of, __VA_ARGS__)
-#define henge_runtime_destroy(...) BY_HANDLE(henge_runtime_destroy, __VA_ARGS__)
 #define henge_runtime_fd(...) BY_HANDLE(henge_runtime_fd, __VA_ARGS__)
 #define henge_runtime_poll(...) BY_HANDLE(henge_runtime_poll, __VA_ARGS__)
-#define henge_runtime_start(...) BY_HANDLE(henge_runtime_start, __VA_ARGS__)
 #define henge_shard_cancel(...) BY_HANDLE(henge_shard_cancel, __VA_ARGS__)
 #define henge_shard_fd(...) BY_HANDLE(henge_shard_fd, __VA_ARGS__)
 #define henge_shard_poll(...) BY_HANDLE(henge_shard_poll, __VA_ARGS__)

@@ -14,16 +14,16 @@
 #include "tests/oracle/data/view.h"
 
 static write_set missing_writes(const struct member *member, uint32_t key) {
-    return world.keys[key].settled & ~member->disk[key];
+    return world.keys[key].settled & ~member->rows[key].records;
 }
 
 void safety_erase(struct member *member, uint32_t key, const char *event) {
-    write_set lost = member->disk[key] & world.keys[key].acknowledged;
-    world.deleted += member->disk[key] != 0;
-    member->has_deleted[key] |= (member->disk[key] & world.keys[key].settled) != 0;
-    member->disk[key] = member->tombstones[key] = 0;
+    write_set lost = member->rows[key].records & world.keys[key].acknowledged;
+    world.deleted += member->rows[key].records != 0;
+    member->has_deleted[key] |= (member->rows[key].records & world.keys[key].settled) != 0;
+    member->rows[key].records = member->rows[key].tombstones = 0;
     for (uint32_t i = 0; i < world.stores_used; i++) {
-        lost &= world.members[i].has_old_disk ? UINT64_MAX : ~world.members[i].disk[key];
+        lost &= world.members[i].has_old_disk ? UINT64_MAX : ~world.members[i].rows[key].records;
     }
     if (lost != 0) {
         fail_writes(FAILURE_LOST, key, lost, "%s on %s removed the last copy", event, member->name);
@@ -45,7 +45,7 @@ void safety_check_has(struct member *member) {
         if (missing == 0) {
             member->is_excused[key] = false;
         } else if (!member->is_excused[key] &&
-                   henge_transfers_has(member->transfers, hash - 1, hash)) {
+                   henge_transfers_has(member->engine.transfers, hash - 1, hash)) {
             if (member->is_informed || is_new_to_quorum_store(member)) {
                 fail_writes(FAILURE_INCOMPLETE, key, missing,
                             "henge_transfers_has is true on %s, which lacks a settled write",
@@ -60,7 +60,7 @@ void safety_check_delete(const struct member *member, uint32_t key) {
     const struct owner_sets owners = view_owners(member, key);
     if (set_has(owners.current, member->index)) {
         fail(FAILURE_API, "%s got DELETE for key %u, which it owns", member->name, key);
-    } else if (member->disk[key] != 0 && (owners.current == 0 || owners.has_absent)) {
+    } else if (member->rows[key].records != 0 && (owners.current == 0 || owners.has_absent)) {
         fail(FAILURE_API, "%s got DELETE for key %u, which has %s", member->name, key,
              owners.has_absent ? "an absent owner" : "no owners");
     }
@@ -75,7 +75,7 @@ void safety_check_sources(const struct member *member, const struct henge_transf
     const member_set dead = view_statuses(member).dead;
     for (uint32_t key = 0; key < KEYS; key++) {
         for (uint32_t i = 0; i < world.stores_used && !member->is_excused[key]; i++) {
-            const write_set held = missing_writes(member, key) & world.members[i].disk[key];
+            const write_set held = missing_writes(member, key) & world.members[i].rows[key].records;
             if (held != 0 && set_has(dead & world.keys[key].settled_owners, i) &&
                 key_is_in(key, event->after, event->until)) {
                 fail_writes(FAILURE_SOURCES, key, held,
@@ -95,7 +95,8 @@ void safety_settled(void) {
         state->settled = state->acknowledged;
         for (uint32_t i = 0; i < world.stores_used; i++) {
             struct member *member = &world.members[i];
-            state->settled &= set_has(state->settled_owners, i) ? member->disk[key] : UINT64_MAX;
+            state->settled &=
+                set_has(state->settled_owners, i) ? member->rows[key].records : UINT64_MAX;
             member->has_deleted[key] = member->is_excused[key] = false;
             member->is_witness = member->is_informed = set_has(roster, i);
         }

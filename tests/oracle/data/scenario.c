@@ -11,6 +11,7 @@
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
 #include "tests/oracle/data/writes.h"
+#include <stdlib.h>
 #include <string.h>
 
 enum { SETTLED_QUIET_MS = 4000, FINAL_QUIET_MS = 10000 };
@@ -125,11 +126,26 @@ static void settle(void) {
     safety_settled();
 }
 
+static int compare_hashes(const void *one, const void *other) {
+    const uint64_t a = *(const uint64_t *)one, b = *(const uint64_t *)other;
+    return (a > b) - (a < b);
+}
+
+static void choose_keys(void) {
+    static uint64_t hashes[KEYS];
+    for (uint32_t key = 0; key < KEYS; key++) {
+        hashes[key] = draw_u64(DICE_WRITES);
+    }
+    qsort(hashes, KEYS, sizeof(hashes[0]), compare_hashes);
+    for (uint32_t key = 0; key < KEYS; key++) {
+        world.keys[key].hash = hashes[key];
+    }
+    world.keyspace = (struct keyspace){KEYS, world.parameters.replicas, hashes};
+}
+
 static bool form_cluster(void) {
     const uint32_t spread_ms = chance(70) ? 500 : 6000;
-    for (uint32_t key = 0; key < KEYS; key++) {
-        world.keys[key].hash = draw_u64(DICE_WRITES);
-    }
+    choose_keys();
     for (uint32_t i = 0; i < world.parameters.stores; i++) {
         member_add(i, between(0, spread_ms));
     }

@@ -78,7 +78,7 @@ void trace_view(struct member *member) {
     struct text text = {""};
     const struct henge_view *view;
     struct henge_member listed;
-    henge_reader_begin(member->reader, &view);
+    henge_reader_begin(member->machine.reader, &view);
     text_append(&text, "ring %04" PRIx64 " next %04" PRIx64 " version %" PRIu64 ":",
                 henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_CURRENT)) >> 48,
                 henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_NEXT)) >> 48,
@@ -86,7 +86,7 @@ void trace_view(struct member *member) {
     for (size_t i = 0; henge_members_at(view, i, &listed) == HENGE_OK; i++) {
         append_member(&text, &listed);
     }
-    henge_reader_end(member->reader);
+    henge_reader_end(member->machine.reader);
     if (tracing.key < KEYS_MAX) {
         const struct owner_sets owners = view_owners(member, tracing.key);
         text_append(&text, "; owners %s next %s", text_of_set(owners.current).chars,
@@ -123,7 +123,7 @@ void fail_writes(enum failure failure, uint32_t key, write_set writes, const cha
     APPEND_ARGUMENTS(&text, format);
     for (uint32_t i = 0; i < world.stores_used; i++) {
         const struct member *member = &world.members[i];
-        if ((member->disk[key] >> write & 1) != 0) {
+        if ((member->rows[key].records >> write & 1) != 0) {
             text_append(&copies, " %s%s", member->name,
                         member->state == MEMBER_SERVING ? "" : "(down)");
         }

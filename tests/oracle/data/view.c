@@ -34,34 +34,34 @@ struct owner_sets view_owners(const struct member *member, uint32_t key) {
     const struct henge_view *view;
     struct owner_sets owners = {0};
     bool next_has_absent = false;
-    henge_reader_begin(member->reader, &view);
+    henge_reader_begin(member->machine.reader, &view);
     const struct henge_ring *current = henge_view_ring(view, HENGE_RING_CURRENT);
     const struct henge_ring *next = henge_view_ring(view, HENGE_RING_NEXT);
     owners.current = owners_in(view, current, key, &owners, &owners.has_absent);
     owners.next =
         next == current ? owners.current : owners_in(view, next, key, &owners, &next_has_absent);
-    henge_reader_end(member->reader);
+    henge_reader_end(member->machine.reader);
     return owners;
 }
 
 bool view_is_replica(const struct member *member, uint32_t key) {
     const struct henge_view *view;
     struct henge_route route;
-    henge_reader_begin(member->reader, &view);
+    henge_reader_begin(member->machine.reader, &view);
     const bool is_replica = henge_view_route(view, world.keys[key].hash, world.parameters.replicas,
                                              &route) == HENGE_OK &&
                             henge_route_has(&route, henge_view_self(view));
-    henge_reader_end(member->reader);
+    henge_reader_end(member->machine.reader);
     return is_replica;
 }
 
 bool view_is_settled(const struct member *member, uint32_t key) {
     const struct henge_view *view;
     const uint64_t hash = world.keys[key].hash;
-    henge_reader_begin(member->reader, &view);
+    henge_reader_begin(member->machine.reader, &view);
     const bool is_settled =
-        henge_transfers_view_is_settled(member->transfers, view, hash - 1, hash);
-    henge_reader_end(member->reader);
+        henge_transfers_view_is_settled(member->engine.transfers, view, hash - 1, hash);
+    henge_reader_end(member->machine.reader);
     return is_settled;
 }
 
@@ -69,7 +69,7 @@ struct statuses view_statuses(const struct member *member) {
     const struct henge_view *view;
     struct henge_member listed;
     struct statuses statuses = {0};
-    henge_reader_begin(member->reader, &view);
+    henge_reader_begin(member->machine.reader, &view);
     statuses.view_number = henge_view_number(view);
     for (size_t i = 0; henge_members_at(view, i, &listed) == HENGE_OK; i++) {
         const member_set one = set_of(view_index_of(listed.name));
@@ -81,42 +81,42 @@ struct statuses view_statuses(const struct member *member) {
             statuses.own_weight = listed.weight;
         }
     }
-    henge_reader_end(member->reader);
+    henge_reader_end(member->machine.reader);
     return statuses;
 }
 
 struct member *view_member(const struct member *member, uint32_t slot) {
     const struct henge_view *view;
     struct henge_member listed;
-    henge_reader_begin(member->reader, &view);
+    henge_reader_begin(member->machine.reader, &view);
     struct member *found = henge_members_by_slot(view, slot, &listed) == HENGE_OK
                                ? &world.members[view_index_of(listed.name)]
                                : NULL;
-    henge_reader_end(member->reader);
+    henge_reader_end(member->machine.reader);
     return found;
 }
 
 uint64_t view_rings(const struct member *member) {
     const struct henge_view *view;
-    henge_reader_begin(member->reader, &view);
+    henge_reader_begin(member->machine.reader, &view);
     const uint64_t rings = 3 * henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_CURRENT)) +
                            henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_NEXT));
-    henge_reader_end(member->reader);
+    henge_reader_end(member->machine.reader);
     return rings;
 }
 
 size_t view_ring_size(const struct member *member) {
     const struct henge_view *view;
-    henge_reader_begin(member->reader, &view);
+    henge_reader_begin(member->machine.reader, &view);
     const size_t size = henge_ring_members_count(henge_view_ring(view, HENGE_RING_CURRENT));
-    henge_reader_end(member->reader);
+    henge_reader_end(member->machine.reader);
     return size;
 }
 
 member_set view_ring_members(const struct member *member) {
     const struct henge_view *view;
     member_set members = 0;
-    henge_reader_begin(member->reader, &view);
+    henge_reader_begin(member->machine.reader, &view);
     const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
     size_t left = henge_ring_members_count(ring);
     for (uint32_t slot = 0; left > 0 && slot < HENGE_NO_SLOT; slot++) {
@@ -126,6 +126,6 @@ member_set view_ring_members(const struct member *member) {
             left--;
         }
     }
-    henge_reader_end(member->reader);
+    henge_reader_end(member->machine.reader);
     return members;
 }

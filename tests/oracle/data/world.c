@@ -30,7 +30,7 @@ uint64_t world_now_ns(void) {
 }
 
 uint64_t world_wall_ms(void) {
-    return UINT64_C(1700000000000) + world_now_ns() / 1000000;
+    return fleet_wall_ms(&world.fleet);
 }
 
 member_set world_roster(void) {
@@ -44,7 +44,8 @@ member_set world_roster(void) {
 static void heal_network(void) {
     trace(NULL, "FAULT ends: the network is healthy");
     memset(world.blocked, 0, sizeof(world.blocked));
-    world.loss_percent = world.firewalled = 0;
+    world.fleet.links = (struct link_quality){};
+    world.firewalled = 0;
     world.network_heals_ms = NEVER;
     network_changed();
 }
@@ -52,10 +53,10 @@ static void heal_network(void) {
 void world_run(uint64_t ms) {
     for (const uint64_t end_ms = world.now_ms + ms; world.now_ms < end_ms;) {
         world.now_ms += TICK_MS;
+        network_tick();
         if (optional_modes.begin_tick != NULL) {
             optional_modes.begin_tick();
         }
-        network_tick();
         if (world.network_heals_ms <= world.now_ms) {
             heal_network();
         }

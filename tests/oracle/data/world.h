@@ -1,8 +1,8 @@
 /* tests/oracle/data/world.h - the state of one run of the data oracle.
  *
  * The oracle runs a replicated store on real runtimes in simulated time, through the public API
- * only. Every write is one bit of its key, so a later write cannot mask the loss of an earlier one.
- * The store has no hinted handoff or anti-entropy: data moves only when henge says so.
+ * only. Its members are machines of a fleet, and in gossip mode they run its model engine
+ * (tools/sim/fleet).
  *
  * With --quorum, it also reads and deletes, and loses disks: see quorum/requests.h.
  *
@@ -13,6 +13,7 @@
 #define TESTS_ORACLE_DATA_WORLD_H
 
 #include "tests/oracle/data/older.h"
+#include "tools/sim/fleet/engine.h"
 
 enum {
     STORES_MAX = 16, /* over a whole run; a drained member's name is not reused */
@@ -20,8 +21,8 @@ enum {
     MEMBERS_MAX = STORES_MAX + 2, /* the last ones are weight-0 clients without transfers */
     KEYS = 256,                   /* in gossip mode */
     KEYS_MAX = 2048,
-    WRITES_PER_KEY = 64,
-    FETCHES_MAX = 8,
+    WRITES_PER_KEY = ROW_RECORDS_MAX,
+    FETCHES_MAX = ENGINE_FETCHES_MAX,
     WEIGHT_MAX = 2,
     TICK_MS = 50,
     PATH_BYTES = 256,
@@ -75,24 +76,13 @@ enum member_state {
     MEMBER_LEAVING
 };
 
-struct fetch {
-    uint64_t id;
-    bool is_live;      /* counts toward fetches_max */
-    bool is_not_found; /* henge no longer knows it, and CANCELLED may still follow */
-    uint64_t after, until;
-    uint64_t due_ms;
-    member_set tried; /* in the current pass over the sources */
-    member_set read;
-    member_set complete; /* sources that reported henge_transfers_has */
-};
-
 struct member {
+    struct machine machine;
     uint32_t index, zone;
     char name[8];
     enum member_state state;
     uint32_t weight; /* in its configuration */
     uint32_t starts;
-    int64_t clock_ahead_ms;     /* of its wall clock; negative if that is behind */
     uint32_t lease_ms;          /* in its configuration */
     bool is_older, wants_older; /* it runs the release of older.h, now or from its next start */
     bool keeps_data_dir;
@@ -120,12 +110,8 @@ struct member {
     /* On henge's clock. */
     uint64_t runtime_due_ns, poll_due_ns;
 
-    struct henge_runtime *runtime;
-    struct henge_node *node;
-    struct henge_reader *reader;
-    struct henge_transfers *transfers;
-    struct fetch fetches[2 * FETCHES_MAX];
-    write_set disk[KEYS], tombstones[KEYS];
+    struct engine engine; /* in gossip mode, like its disk */
+    struct row rows[KEYS];
 
     /* What the member can know about the last settled point: see safety.c. */
     bool is_witness, is_informed;
@@ -174,6 +160,7 @@ struct world {
     uint64_t seed;
     uint64_t draws[DICE_COUNT];
     struct parameters parameters;
+    struct fleet fleet;
     const struct mode *mode;
     const char *directory; /* holds the data directories */
 
@@ -188,19 +175,18 @@ struct world {
     member_set cannot_accept, cannot_connect; /* their established streams keep working */
     member_set delayed[MEMBERS_MAX]; /* destinations for which a member's streams are held up */
     uint32_t stream_delay_ms[MEMBERS_MAX]; /* of the bytes from and to a member */
-    uint32_t loss_percent;
-    uint32_t slow_streams_percent; /* of the writes to an idle stream are delayed */
-    uint64_t link_bytes_per_s;     /* of each host's streams, in each direction; 0: unlimited */
-    uint32_t stream_window_bytes;  /* 0: 16 KiB. Fixed once time has begun to pass */
+    uint32_t slow_streams_percent;         /* of the writes to an idle stream are delayed */
+    uint64_t link_bytes_per_s;    /* of each host's streams, in each direction; 0: unlimited */
+    uint32_t stream_window_bytes; /* 0: 16 KiB. Fixed once time has begun to pass */
     uint64_t network_heals_ms;
 
     struct member members[MEMBERS_MAX];
-    struct member *current; /* the member whose process is executing */
     uint32_t stores_used;
     uint64_t installed_version;
     uint64_t last_lifecycle_ms; /* when a process last started or exited */
 
     struct key keys[KEYS_MAX];
+    struct keyspace keyspace; /* the same keys, for the engines */
     bool takes_writes;
     uint64_t acknowledged, fetches, deleted;
     uint64_t last_fetch_ms;
@@ -225,15 +211,13 @@ static inline void world_run_ticks(uint64_t count) {
 /* The storage members that have been started and have not been drained. */
 member_set world_roster(void);
 
+static inline struct member *member_on(const struct machine *machine) {
+    return &world.members[machine->host];
+}
+
 /* Whether the store follows the rules for quorums, so that its reads can be judged. */
 static inline bool world_keeps_quorums(void) {
     return world.parameters.declarers != NO_QUORUM_STORE && !world.parameters.is_careless;
-}
-
-static inline void member_merge(struct member *member, uint32_t key, write_set records,
-                                write_set tombstones) {
-    member->tombstones[key] |= tombstones;
-    member->disk[key] = (member->disk[key] | records) & ~member->tombstones[key];
 }
 
 static inline bool key_is_in(uint32_t key, uint64_t after, uint64_t until) {

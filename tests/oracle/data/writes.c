@@ -13,15 +13,16 @@ uint32_t writes_quorum(void) {
 
 bool writes_can_ask(const struct member *from, const struct member *to) {
     return member_is_responsive(to) && network_connects(from, to) &&
-           (to->transfers == NULL ||
-            henge_transfers_get_state(to->transfers) >= HENGE_TRANSFERS_INCOMPLETE) &&
+           (to->engine.transfers == NULL ||
+            henge_transfers_get_state(to->engine.transfers) >= HENGE_TRANSFERS_INCOMPLETE) &&
            (!world.parameters.is_fenced || view_rings(from) == view_rings(to));
 }
 
 /* Rule 5 of docs/storage-engines.md: with quorums, only a member that sees a majority serves. */
 static bool accepts(const struct member *member, uint32_t key) {
     return view_is_replica(member, key) &&
-           (!world.parameters.uses_quorums || henge_transfers_sees_majority(member->transfers));
+           (!world.parameters.uses_quorums ||
+            henge_transfers_sees_majority(member->engine.transfers));
 }
 
 bool writes_is_acknowledged(const struct owner_sets *owners, member_set accepted) {
@@ -40,7 +41,7 @@ bool writes_is_acknowledged_for(uint32_t key, const struct owner_sets *owners,
     struct owner_sets counted = *owners;
     for (uint32_t i = 0; i < world.stores_used && world_keeps_quorums(); i++) {
         if (set_has(accepted, i) &&
-            !henge_transfers_has(world.members[i].transfers, hash - 1, hash)) {
+            !henge_transfers_has(world.members[i].engine.transfers, hash - 1, hash)) {
             counted.current &= ~set_of(i);
         }
     }
@@ -76,7 +77,7 @@ static void coordinate(const struct member *coordinator, uint32_t key) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
         struct member *replica = &world.members[i];
         if (set_has(targets, i) && writes_can_ask(coordinator, replica) && accepts(replica, key)) {
-            replica->disk[key] |= write;
+            replica->rows[key].records |= write;
             accepted |= set_of(i);
         }
     }

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { FIRST_PORT = 7000, ITERATIONS_MAX = 20000 };
+enum { ITERATIONS_MAX = 20000 };
 
 void require(enum henge_status status, const char *what) {
     if (status != HENGE_OK) {
@@ -13,45 +13,30 @@ void require(enum henge_status status, const char *what) {
     }
 }
 
-static uint64_t wall_ms(void *context) {
-    (void)context;
-    return UINT64_C(1700000000000) + oracle.now_ms;
+static void close_messenger(struct machine *machine) {
+    henge_messenger_destroy(oracle.members[machine->host].messenger);
 }
 
 void cluster_create(uint64_t seed) {
-    static const struct henge_clock clock = {
-        .size_bytes = sizeof(clock), .wall_ms = wall_ms, .is_simulated = true};
-    const struct henge_runtime_options options = {.size_bytes = sizeof(options), .clock = &clock};
-    struct henge_config *config = &oracle.config;
-    henge_config_init(config, HENGE_PRESET_LAN);
-    snprintf(config->name, sizeof(config->name), "oracle");
-    config->transport = HENGE_TRANSPORT_MEMORY;
-    config->threads = 0;
-    config->has_key = one_in(8);
-    config->insecure = !config->has_key;
-    config->key[0] = (uint8_t)config->has_key;
-    config->random_seed = seed + 1;
-    config->nodes_max = MEMBERS_MAX;
-    config->members_max = 64;
-    config->readers_max = 2 * MEMBERS_MAX;
-    config->vnodes = 8;
-    oracle.now_ms = 1000;
-    require(henge_runtime_create(config, &options, &oracle.runtime, NULL, 0), "runtime creation");
-    require(henge_runtime_start(oracle.runtime), "runtime start");
+    struct henge_config config;
+    henge_config_init(&config, HENGE_PRESET_LAN);
+    config.has_key = one_in(8);
+    config.insecure = !config.has_key;
+    config.key[0] = (uint8_t)config.has_key;
+    config.random_seed = seed + 1;
+    config.members_max = 64;
+    config.readers_max = 2 * MEMBERS_MAX;
+    config.vnodes = 8;
+    fleet_init(&oracle.fleet, &(struct fleet_options){.kind = FLEET_ONE_RUNTIME,
+                                                      .hosts = MEMBERS_MAX,
+                                                      .config = &config,
+                                                      .stop = close_messenger});
+    oracle.now_ms = oracle.fleet.now_ns / NS_PER_MS;
     cluster_run(1);
 }
 
-void cluster_destroy(void) {
-    for (int i = 0; i < oracle.members_count; i++) {
-        if (oracle.members[i].node != NULL) {
-            member_stop(&oracle.members[i]);
-        }
-    }
-    henge_runtime_destroy(oracle.runtime);
-}
-
 static void messenger_open(struct member *member) {
-    require(henge_messenger_create(member->node, &member->options, &member->messenger),
+    require(henge_messenger_create(member->machine.node, &member->options, &member->messenger),
             "messenger creation");
     member->instance++;
     member->open_count = member->held_count = member->awaits_room = 0;
@@ -61,33 +46,26 @@ static void messenger_open(struct member *member) {
 }
 
 void member_start(struct member *member) {
-    struct henge_config config = oracle.config;
-    char seed[HENGE_ADDRESS_TEXT_BYTES];
-    const char *seeds[] = {seed};
-    snprintf(config.name, sizeof(config.name), "%d", number_of(member));
-    snprintf(config.bind, sizeof(config.bind), "127.0.0.1:%d", FIRST_PORT + number_of(member));
-    snprintf(seed, sizeof(seed), "127.0.0.1:%d", FIRST_PORT);
-    require(henge_node_create(oracle.runtime, &config, &member->node, NULL, 0), "node creation");
-    require(henge_reader_create(member->node, "oracle", &member->reader), "reader creation");
+    struct henge_config config = oracle.fleet.config;
+    struct machine *machine = &member->machine;
+    snprintf(machine->name, sizeof(machine->name), "%d", number_of(member));
+    machine_connect(&oracle.fleet, machine, (uint32_t)number_of(member));
+    machine_configure(machine, &config);
+    machine_start(machine, &config);
     messenger_open(member);
     if (number_of(member) > 0) {
-        const enum henge_status status = henge_node_join(member->node, seeds, 1, 0);
-        require(status == HENGE_TIMEOUT ? HENGE_OK : status, "join");
+        machine_join_through(machine, 0);
     }
 }
 
 /* A blocking call has advanced the runtime's clock. */
 static void clocks_align(void) {
-    uint64_t next_ns;
     oracle.now_ms += CLOCK_SLACK_MS;
-    require(henge_runtime_poll(oracle.runtime, oracle.now_ms * NS_PER_MS, &next_ns), "poll");
+    (void)fleet_poll(&oracle.fleet, oracle.now_ms * NS_PER_MS);
 }
 
 void member_stop(struct member *member) {
-    henge_messenger_destroy(member->messenger);
-    henge_reader_destroy(member->reader);
-    henge_node_destroy(member->node);
-    member->node = NULL;
+    machine_stop(&member->machine, MACHINE_OFF);
     member->is_disturbed = true;
     clocks_align();
 }
@@ -103,20 +81,20 @@ bool member_find(const struct member *viewer, int number, struct henge_member *f
     const struct henge_view *view;
     char name[16];
     snprintf(name, sizeof(name), "%d", number);
-    henge_reader_begin(viewer->reader, &view);
+    henge_reader_begin(viewer->machine.reader, &view);
     const bool is_listed = henge_members_find(view, name, found_out) == HENGE_OK;
-    henge_reader_end(viewer->reader);
+    henge_reader_end(viewer->machine.reader);
     return is_listed;
 }
 
 int member_in_slot(const struct member *viewer, uint32_t slot) {
     const struct henge_view *view;
     struct henge_member found;
-    henge_reader_begin(viewer->reader, &view);
+    henge_reader_begin(viewer->machine.reader, &view);
     const int number = henge_members_by_slot(view, slot, &found) == HENGE_OK
                            ? (int)strtol(found.name, NULL, 10)
                            : NO_MEMBER;
-    henge_reader_end(viewer->reader);
+    henge_reader_end(viewer->machine.reader);
     return number;
 }
 
@@ -124,38 +102,37 @@ int member_owner(const struct member *viewer, enum henge_ring_which ring, uint64
                  uint32_t owner) {
     const struct henge_view *view;
     struct henge_route route;
-    henge_reader_begin(viewer->reader, &view);
+    henge_reader_begin(viewer->machine.reader, &view);
     const bool is_owned =
         henge_ring_owners(henge_view_ring(view, ring), hash, owner + 1, &route) == HENGE_OK &&
         route.owners_count > owner;
-    henge_reader_end(viewer->reader);
+    henge_reader_end(viewer->machine.reader);
     return is_owned ? member_in_slot(viewer, route.owners[owner].slot) : NO_MEMBER;
 }
 
 static bool is_responsive(const struct member *member) {
-    return member->node != NULL && member->stalled_until_ms <= oracle.now_ms &&
+    return member->machine.node != NULL && member->stalled_until_ms <= oracle.now_ms &&
            member->deaf_until_ms <= oracle.now_ms;
 }
 
 /* One iteration of the documented loop: the messengers, then the runtime. Returns when the next
  * one is due. */
 static uint64_t iterate(void) {
-    uint64_t due_ns = TIME_NEVER, runtime_ns;
+    uint64_t due_ns = TIME_NEVER;
     for (int i = 0; i < oracle.members_count; i++) {
         struct member *member = &oracle.members[i];
-        if (member->node != NULL && member->stalled_until_ms <= oracle.now_ms) {
+        if (member->machine.node != NULL && member->stalled_until_ms <= oracle.now_ms) {
             (void)application_turn(member);
         }
         const uint64_t resume_ms = member->stalled_until_ms > oracle.now_ms
                                        ? member->stalled_until_ms
                                        : member->deaf_until_ms;
-        if (member->node != NULL) {
+        if (member->machine.node != NULL) {
             due_ns = time_earlier(due_ns,
                                   is_responsive(member) ? member->next_ns : resume_ms * NS_PER_MS);
         }
     }
-    require(henge_runtime_poll(oracle.runtime, oracle.now_ms * NS_PER_MS, &runtime_ns), "poll");
-    return time_earlier(due_ns, runtime_ns);
+    return time_earlier(due_ns, fleet_poll(&oracle.fleet, oracle.now_ms * NS_PER_MS));
 }
 
 /* The loop is about to sleep, so no responsive application may have an event waiting. */

@@ -269,7 +269,7 @@ void ledger_check_final(void) {
     }
     for (int i = 0; i < oracle.members_count; i++) {
         const struct member *member = &oracle.members[i];
-        expect(member->node == NULL || member->awaits_room == 0, BACKPRESSURE,
+        expect(member->machine.node == NULL || member->awaits_room == 0, BACKPRESSURE,
                "member %d got HENGE_FULL, but no HENGE_MESSAGE_WRITABLE", i);
         expect(is_any_disturbed || member->options.broadcasts_max == 0 ||
                    member->broadcasts_accounted == oracle.broadcasts_sent,

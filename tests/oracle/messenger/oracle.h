@@ -1,7 +1,7 @@
 /* tests/oracle/messenger/oracle.h - a black-box check of the guarantees in docs/messaging.md.
  *
- * Each seed runs a cluster of real nodes in one thread, on the memory transport and a simulated
- * clock, using only the public API. Every payload carries its index in a ledger, so that each event
+ * Each seed runs real nodes in a fleet with one runtime (tools/sim/fleet), and uses only the
+ * public API. Every payload carries its index in a ledger, so that each event
  * can be compared with what the applications did.
  *
  *   main.c          command line and summary
@@ -13,7 +13,7 @@
 #define TESTS_ORACLE_MESSENGER_ORACLE_H
 
 #include "base/random.h"
-#include "henge/henge.h"
+#include "tools/sim/fleet/fleet.h"
 
 enum {
     MEMBERS_MAX = 24,
@@ -72,8 +72,7 @@ struct held_request {
 };
 
 struct member {
-    struct henge_node *node; /* NULL: not running */
-    struct henge_reader *reader;
+    struct machine machine;
     struct henge_messenger *messenger;
     struct henge_messenger_options options; /* no field is left at 0, except broadcasts_max */
     uint32_t instance;                      /* counts the messengers it has had */
@@ -95,8 +94,7 @@ struct member {
 struct oracle {
     struct random random;
     uint64_t now_ms;
-    struct henge_runtime *runtime;
-    struct henge_config config;
+    struct fleet fleet;
     struct member members[MEMBERS_MAX];
     int members_count;
 
@@ -132,7 +130,6 @@ void schedule_play(uint64_t seed);
 /* Exits if a call that the scenario relies on has failed. */
 void require(enum henge_status status, const char *what);
 void cluster_create(uint64_t seed);
-void cluster_destroy(void);
 /* Runs the event loop for this long. */
 void cluster_run(uint64_t ms);
 void member_start(struct member *member);

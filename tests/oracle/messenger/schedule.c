@@ -114,7 +114,7 @@ static void stall(struct member *member) {
 }
 
 static void leave(struct member *member) {
-    const enum henge_status status = henge_node_leave(member->node, 0);
+    const enum henge_status status = henge_node_leave(member->machine.node, 0);
     require(status == HENGE_TIMEOUT ? HENGE_OK : status, "leave");
     member->is_disturbed = true;
     cluster_run(1 + draw(100));
@@ -141,13 +141,13 @@ static void redirect_from_departing(struct member *sender) {
     plan.bytes = PAYLOAD_BYTES_MIN;
     const int target = member_owner(sender, HENGE_RING_CURRENT, plan.hash, 0);
     struct member *owner = &oracle.members[target != NO_MEMBER ? target : 0];
-    if (target <= 0 || owner == sender || owner->node == NULL) {
+    if (target <= 0 || owner == sender || owner->machine.node == NULL) {
         return;
     }
     (void)application_send(sender, plan, 0, 1300);
     owner->stalled_until_ms = oracle.now_ms + 600;
     sender->deaf_until_ms = oracle.now_ms + 700;
-    require(henge_node_set_weight(owner->node, 0), "weight change");
+    require(henge_node_set_weight(owner->machine.node, 0), "weight change");
     cluster_run(650);
     for (int i = 0; i < oracle.members_count; i++) {
         oracle.members[i].stalled_until_ms = oracle.now_ms + 1500;
@@ -161,7 +161,7 @@ static void act(struct member *member) {
     if (action < 2 && features.has_stalls) {
         stall(member);
     } else if (action < 4 && oracle.has_ring_changes) {
-        require(henge_node_set_weight(member->node, draw(4)), "weight change");
+        require(henge_node_set_weight(member->machine.node, draw(4)), "weight change");
     } else if (action == 4 && features.has_crashes) {
         disturb(member);
     } else if (member->stalled_until_ms > oracle.now_ms) {
@@ -187,7 +187,7 @@ static void act(struct member *member) {
 
 static void step(void) {
     struct member *member = any_member();
-    if (member->node != NULL) {
+    if (member->machine.node != NULL) {
         act(member);
     } else if (one_in(4)) {
         member_start(member);
@@ -201,7 +201,7 @@ static void step(void) {
 
 static uint64_t network_memory(void) {
     struct henge_stats stats = {.size_bytes = sizeof(stats)};
-    require(henge_stats_get(oracle.members[0].node, &stats), "statistics");
+    require(henge_stats_get(oracle.members[0].machine.node, &stats), "statistics");
     return stats.memory_bytes[HENGE_MEMORY_NET];
 }
 
@@ -213,7 +213,7 @@ static void settle(void) {
     }
     for (int round = 0; round < HELD_MAX + 1; round++) { /* a tiny queue takes one at a time */
         for (int i = 0; i < oracle.members_count; i++) {
-            if (oracle.members[i].node != NULL) {
+            if (oracle.members[i].machine.node != NULL) {
                 application_release(&oracle.members[i]);
             }
         }
@@ -254,5 +254,5 @@ void schedule_play(uint64_t seed) {
     if (features.has_long_pauses) {
         check_idle_memory(initial_bytes);
     }
-    cluster_destroy();
+    fleet_deinit(&oracle.fleet);
 }

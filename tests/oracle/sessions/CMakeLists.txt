@@ -5,6 +5,6 @@ if(NOT HENGE_SANITIZE STREQUAL "")
 endif()
 henge_sim_test(oracle_sessions TIER ci SANITIZED long
     SOURCES application.c cluster.c links.c main.c model.c
-    LINK henge_static base
+    LINK fleet sessions connections
     ARGUMENTS 1 ${seeds})
 henge_sim_test(oracle_sessions_sample TIER quick PROGRAM oracle_sessions ARGUMENTS 1 20)

@@ -265,8 +265,9 @@ void application_create(struct application *application, struct cluster *cluster
                                                   .calm_ns = options.calm_ms * NS_PER_MS,
                                                   .calm_max_ns = options.calm_ms * NS_PER_MS},
                                         .stall_percent = 20 * draw(3)};
-    if (henge_sessions_create(cluster->nodes[0], &options, &application->sessions) != HENGE_OK ||
-        henge_events_subscribe(cluster->nodes[0], 1u << HENGE_MEMBER_LEFT, 256,
+    if (henge_sessions_create(cluster->machines[0].node, &options, &application->sessions) !=
+            HENGE_OK ||
+        henge_events_subscribe(cluster->machines[0].node, 1u << HENGE_MEMBER_LEFT, 256,
                                &application->model.leaves) != HENGE_OK) {
         abort();
     }

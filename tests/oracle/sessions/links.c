@@ -9,7 +9,8 @@ void links_create(struct links *links, struct cluster *cluster) {
     const struct henge_connections_options options = {.size_bytes = sizeof(options),
                                                       .connections_max = NAMES};
     *links = (struct links){.cluster = cluster};
-    if (henge_connections_create(cluster->nodes[0], &options, &links->connections) != HENGE_OK) {
+    if (henge_connections_create(cluster->machines[0].node, &options, &links->connections) !=
+        HENGE_OK) {
         abort();
     }
 }

@@ -138,7 +138,7 @@ static void run_seed(void) {
         events_count += applications[i].events_count;
         application_destroy(&applications[i]);
     }
-    cluster_destroy(&cluster);
+    fleet_deinit(&cluster.fleet);
 }
 
 int main(int argc, char **argv) {

@@ -1,6 +1,6 @@
 /* tests/oracle/sessions/oracle.h - a randomized test of henge/sessions.h and henge/connections.h.
  *
- * A seed determines a cluster on the memory transport, a schedule of membership changes, and the
+ * A seed determines a fleet with one runtime, a schedule of membership changes, and the
  * behavior of the applications on one observer node. Time is simulated and there is one thread, so
  * a seed always replays in the same way. The checks use only the public API. */
 #ifndef TESTS_ORACLE_SESSIONS_ORACLE_H
@@ -11,6 +11,7 @@
 #include "henge/connections.h"
 #include "henge/henge.h"
 #include "henge/sessions.h"
+#include "tools/sim/fleet/fleet.h"
 
 enum { NAMES = 7, SLOTS = 32, SESSIONS = 256 };
 
@@ -29,11 +30,10 @@ __attribute__((format(printf, 2, 3))) void check(bool condition, const char *for
 /* --- cluster.c: the members and their faults --- */
 
 struct cluster {
-    struct henge_config config;
-    struct henge_runtime *runtime;
-    struct henge_node *nodes[NAMES]; /* NULL while down; nodes[0] is the observer */
-    struct henge_reader *reader;     /* of the observer */
-    uint64_t evicted[NAMES];         /* the generation that was evicted last */
+    struct fleet fleet;
+    struct machine machines[NAMES]; /* the first is the observer */
+    struct henge_reader *reader;    /* of the observer */
+    uint64_t evicted[NAMES];        /* the generation that was evicted last */
     bool has_left[NAMES];
     uint32_t weight; /* of the observer */
     uint64_t installed_version;
@@ -41,7 +41,6 @@ struct cluster {
 };
 
 void cluster_create(struct cluster *cluster, uint64_t seed);
-void cluster_destroy(struct cluster *cluster);
 /* Returns when the runtime needs to run again. */
 uint64_t cluster_run(struct cluster *cluster);
 void cluster_change(struct cluster *cluster);

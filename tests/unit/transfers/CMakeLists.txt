@@ -5,7 +5,7 @@ henge_unit_test(test_transfers TIER quick SANITIZED long
     SOURCES test_calls.c test_guarantees.c test_health.c test_objects.c test_old_programs.c
         test_ranges.c test_stop_check.c test_transfers.c test_zones.c stores.c world.c
         ${PROJECT_SOURCE_DIR}/tests/support/hosts.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
-    LINK transfers simulation)
+    LINK fleet)
 henge_unit_test(test_fetch_sources TIER quick
     SOURCES test_fetch_sources.c ${PROJECT_SOURCE_DIR}/services/transfers/fetch_sources.c
     LINK base)

@@ -1,46 +1,38 @@
 /* tests/unit/transfers/world.h - a cluster of small stores, with real nodes in simulated time.
  *
- * Each store keeps the versions of some keys. Clients write and read with quorums while stores
+ * Each store is the fleet's model engine. Clients write and read with quorums while stores
  * join, drain and die. What a read returns is compared with what was acknowledged. */
 #ifndef TESTS_UNIT_TRANSFERS_WORLD_H
 #define TESTS_UNIT_TRANSFERS_WORLD_H
 
-#include "base/random.h"
-#include "henge/henge.h"
+#include "tools/sim/fleet/engine.h"
 
 enum { WORLD_STORES = 9, WORLD_KEYS = 120, WORLD_REPLICAS = 3, WORLD_FETCHES = 4 };
 enum { WORLD_TICK_MS = 10, WORLD_SETTLE_MS = 200, WORLD_KEEP_MS = 5000 };
 
-/* A transfer, which is copied at one moment. */
-struct world_copy {
-    uint64_t id; /* 0: unused */
-    uint64_t after, until;
-    uint64_t due_ns;
-};
-
 struct store {
-    char name[16];
+    struct machine machine;
+    struct engine engine;
+    struct row rows[WORLD_KEYS];
+    /* For the tests. */
+    const char *name;
     struct henge_node *node; /* NULL: it does not run */
     struct henge_reader *reader;
     struct henge_transfers *transfers;
-    uint32_t versions[WORLD_KEYS]; /* 0: not stored */
-    struct world_copy copies[WORLD_FETCHES];
     uint32_t fetched; /* events */
     bool is_stuck;    /* it fetches nothing */
-    bool is_drained;
 };
 
 struct world {
-    struct henge_config config;
-    struct henge_runtime *runtime;
+    struct fleet fleet;
     struct random random;
-    uint64_t now_ns;
     uint64_t killed_ns; /* the last death */
-    uint32_t copy_ms;   /* the longest time that a transfer takes */
+    uint32_t copy_ms;   /* the longest time that a step of a transfer takes */
     bool is_careful;    /* clients pause while stores see different rings */
     uint64_t hashes[WORLD_KEYS];
-    uint32_t acknowledged[WORLD_KEYS]; /* versions */
-    uint32_t last_version;
+    struct keyspace keys;
+    uint64_t acknowledged[WORLD_KEYS]; /* records */
+    uint32_t writes_sent;
     uint32_t writes, reads; /* that had a quorum */
     uint32_t deleted;       /* copies of keys */
     struct store stores[WORLD_STORES];
@@ -67,7 +59,7 @@ enum henge_ring_state world_state(const struct store *store);
 /* The slot of `other` in the view of `store`, or HENGE_NO_SLOT. */
 uint32_t world_slot(const struct store *store, const struct store *other);
 uint32_t world_running(const struct world *world);
-/* Each key is stored by its owners, with the acknowledged version, and by nobody else. */
+/* Each key is stored by its owners, with the acknowledged writes, and by nobody else. */
 void world_expect_in_place(struct world *world);
 
 #endif

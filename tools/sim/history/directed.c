@@ -34,7 +34,7 @@ static void quick_restarts(struct cluster *cluster) {
 }
 
 static void redeploy(struct cluster *cluster, struct server *old) {
-    (void)act_add(cluster, old->role, old->machine.zone, 0);
+    (void)act_add(cluster, old->role, old->zone, 0);
     cluster_wait(cluster, 12);
     act_retire(cluster, old, STOP_LEAVE);
     cluster_wait(cluster, 12);

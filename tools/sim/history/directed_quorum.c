@@ -28,7 +28,7 @@ static void evicted_disk(struct cluster *cluster) {
 /* A fast refill would be over before the second fault. */
 static void failed_refill(struct cluster *cluster) {
     for (uint32_t i = 0; i < cluster->servers_count; i++) {
-        engine_of(cluster->servers[i])->options.fetch_ms = 8000;
+        engine_of(cluster->servers[i])->options.fetch_ms = 3000;
     }
     outage_interrupt_refill(cluster);
 }

@@ -27,7 +27,7 @@ static void describe(const struct cluster *cluster) {
 
 static bool has_room(const struct cluster *cluster) {
     return cluster->servers_count + EPISODE_SERVERS_MAX < CLUSTER_SERVERS_MAX &&
-           cluster->fleet.hosts_count + EPISODE_SERVERS_MAX < FLEET_HOSTS_MAX;
+           cluster->hosts_count + EPISODE_SERVERS_MAX < CLUSTER_HOSTS_MAX;
 }
 
 static bool goes_on(const struct cluster *cluster, const struct history_options *options,

@@ -5,9 +5,9 @@
  *     operator/   draws episodes of maintenance and faults
  *     judge/      compares the nodes with the truth, after each episode
  *     cluster/    acts on single servers, and records the truth about them
- *     fleet/      runs whole nodes on simulated machines
  *
- * A history is a function of its options. One thread. */
+ * The servers are machines of a fleet (tools/sim/fleet). A history is a function of its options.
+ * One thread. */
 #ifndef TOOLS_SIM_HISTORY_HISTORY_H
 #define TOOLS_SIM_HISTORY_HISTORY_H
 

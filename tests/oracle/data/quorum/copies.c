@@ -17,7 +17,7 @@ static uint64_t polled_rings[STORES_MAX]; /* before its engine stalled */
 static member_set given_up_earlier;       /* than this round */
 
 static bool has_majority(const struct member *member) {
-    return member_is_responsive(member) && henge_node_has_majority(member->node);
+    return member_is_responsive(member) && henge_node_has_majority(member->machine.node);
 }
 
 static void look_up(const struct member *member, uint32_t key) {
@@ -72,7 +72,8 @@ void copies_track(void) {
         for (member_set left = owners[key] & majority & ~state->kept; left != 0; left &= left - 1) {
             const uint32_t i = (uint32_t)__builtin_ctz(left);
             if (set_has(owners_for[i][key].current, i) &&
-                henge_transfers_has(world.members[i].transfers, state->hash - 1, state->hash)) {
+                henge_transfers_has(world.members[i].engine.transfers, state->hash - 1,
+                                    state->hash)) {
                 state->kept |= set_of(i);
             }
         }
@@ -86,7 +87,7 @@ void copies_forget(const struct member *member) {
 }
 
 void copies_stopping(const struct member *member, enum stop stop) {
-    if (member->transfers == NULL) {
+    if (member->engine.transfers == NULL) {
         return;
     }
     const bool has_unsaved_ring = stop != STOP_CLOSE && member->stalled_until_ms > world.now_ms &&
@@ -116,7 +117,8 @@ static member_set complete_among(member_set up, uint32_t key) {
     const uint64_t hash = world.keys[key].hash;
     member_set complete = 0;
     for (uint32_t i = 0; i < world.stores_used; i++) {
-        if (set_has(up, i) && henge_transfers_has(world.members[i].transfers, hash - 1, hash)) {
+        if (set_has(up, i) &&
+            henge_transfers_has(world.members[i].engine.transfers, hash - 1, hash)) {
             complete |= set_of(i);
         }
     }
@@ -129,13 +131,13 @@ static bool can_know_store(const struct member *member, member_set up) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
         const struct member *other = &world.members[i];
         can_know |= set_has(up, i) && other->is_witness &&
-                    henge_transfers_get_state(other->transfers) != HENGE_TRANSFERS_CHECKING;
+                    henge_transfers_get_state(other->engine.transfers) != HENGE_TRANSFERS_CHECKING;
     }
     return can_know;
 }
 
 static bool can_read_all(const struct member *member, member_set up, bool is_overdue) {
-    const bool sees_majority = henge_transfers_sees_majority(member->transfers);
+    const bool sees_majority = henge_transfers_sees_majority(member->engine.transfers);
     if (sees_majority != has_majority(member) && (sees_majority || can_know_store(member, up))) {
         if (is_overdue) {
             fail(FAILURE_MAJORITIES, "only the %s of %s has a majority",

@@ -53,7 +53,7 @@ static bool may_stop(struct member *asked, const struct member *member) {
     struct henge_stop_check *check;
     enum henge_status status;
     member_enter(asked);
-    require(henge_stop_check_create(asked->node, &check), "henge_stop_check_create");
+    require(henge_stop_check_create(asked->machine.node, &check), "henge_stop_check_create");
     do {
         world_run(TICK_MS);
         member_enter(asked);
@@ -88,7 +88,7 @@ static void minority_grows(void) {
         writes_run_for(TICK_MS);
         for (uint32_t i = 3; i < world.stores_used; i++) {
             const struct member *member = &world.members[i];
-            if (member->node != NULL && henge_node_has_majority(member->node)) {
+            if (member->machine.node != NULL && henge_node_has_majority(member->machine.node)) {
                 fail(FAILURE_MAJORITIES, "%s has a majority on the minority's side", member->name);
                 return;
             }

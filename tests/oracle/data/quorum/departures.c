@@ -49,7 +49,7 @@ static void drains_leave_one_copy(void) {
 static void shedding_to_stalled_owner(void) {
     struct member *joiner = &world.members[3];
     member_add(3, 0);
-    AWAIT(joiner->is_open && henge_transfers_waits_for(joiner->transfers, NULL, 0) == 0);
+    AWAIT(joiner->is_open && henge_transfers_waits_for(joiner->engine.transfers, NULL, 0) == 0);
     world.members[0].stalled_until_ms = NEVER;
     AWAIT(view_ring_size(&world.members[0]) == 4);
     writes_run_for(3000);
@@ -85,7 +85,7 @@ static void shedding_during_drain(void) {
     faults_drain_once(&world.members[4]);
     writes_run_for(HANDOFF_MS);
     member_enter(witness);
-    require(henge_node_evict(witness->node, dead->name), "henge_node_evict");
+    require(henge_node_evict(witness->machine.node, dead->name), "henge_node_evict");
     dead->is_retired = dead->should_drain = dead->has_old_disk = true;
     writes_run_for(HANDOFF_MS);
     require_owners(witness);

@@ -1,6 +1,6 @@
 /* tests/oracle/data/quorum/losses.c - see losses.h. */
 #include "tests/oracle/data/quorum/losses.h"
-#include "tests/oracle/data/data_dir.h"
+#include "tools/sim/fleet/directories.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/quorum/copies.h"
 #include "tests/oracle/data/safety.h"
@@ -15,12 +15,12 @@ static struct {
     struct member *member; /* NULL: there is none */
     struct saved_file *files;
     bool is_detectable;
-    write_set disk[KEYS], tombstones[KEYS];
+    struct row rows[KEYS];
 } snapshot;
 static uint64_t eviction_ms[STORES_MAX]; /* 0: none is planned */
 
 void losses_end(void) {
-    data_dir_discard(snapshot.files);
+    directory_discard(snapshot.files);
     snapshot.files = NULL;
     snapshot.member = NULL;
 }
@@ -33,9 +33,8 @@ void losses_begin_round(void) {
     }
     if (snapshot.member == NULL && member != NULL) {
         snapshot.member = member;
-        snapshot.files = data_dir_save(member_data_dir(world.directory, member->index).chars);
-        memcpy(snapshot.disk, member->disk, sizeof(member->disk));
-        memcpy(snapshot.tombstones, member->tombstones, sizeof(member->tombstones));
+        snapshot.files = directory_save(member_data_dir(world.directory, member->index).chars);
+        memcpy(snapshot.rows, member->rows, sizeof(member->rows));
         snapshot.is_detectable =
             world.parameters.declarers == DECLARERS_ALL && draw_chance(DICE_SCHEDULE, 40);
         world_run(snapshot.is_detectable ? DETECTABLE_AGE_MS : 0);
@@ -74,7 +73,7 @@ void losses_opened(const struct member *member) {
     for (uint32_t key = 0; key < KEYS && is_unchecked; key++) {
         const struct key *state = &world.keys[key];
         const write_set deleted = member->is_restored ? ~state->acknowledged : state->collected;
-        world.keys[key].revivable |= member->disk[key] & deleted;
+        world.keys[key].revivable |= member->rows[key].records & deleted;
     }
 }
 
@@ -120,9 +119,8 @@ void losses_empty_disk(struct member *member) {
 static void restore_snapshot(struct member *member) {
     member = snapshot.member;
     if (member != NULL && power_off(member, "restored", faults_end_ms())) {
-        data_dir_restore(member_data_dir(world.directory, member->index).chars, snapshot.files);
-        memcpy(member->disk, snapshot.disk, sizeof(member->disk));
-        memcpy(member->tombstones, snapshot.tombstones, sizeof(member->tombstones));
+        directory_restore(member_data_dir(world.directory, member->index).chars, snapshot.files);
+        memcpy(member->rows, snapshot.rows, sizeof(member->rows));
         if (snapshot.is_detectable) {
             tally("snapshots and refused disks", "not declared");
             member->may_be_refused = true;
@@ -216,12 +214,9 @@ static void boot_renamed_disk(struct member *old) {
     tally("disks", "renamed");
     trace(member, "FAULT it boots with the disk of %s", old->name);
     const struct text path = member_data_dir(world.directory, member->index);
-    data_dir_reset(path.chars);
-    data_dir_restore(path.chars, data_dir_save(member_data_dir(world.directory, old->index).chars));
-    memcpy(member->disk, old->disk, sizeof(old->disk));
-    memcpy(member->tombstones, old->tombstones, sizeof(old->tombstones));
-    memset(old->disk, 0, sizeof(old->disk));
-    memset(old->tombstones, 0, sizeof(old->tombstones));
+    directory_copy(member_data_dir(world.directory, old->index).chars, path.chars);
+    memcpy(member->rows, old->rows, sizeof(old->rows));
+    memset(old->rows, 0, sizeof(old->rows));
     member->starts = 1; /* so it keeps that data_dir */
     member->is_empty = false;
     old->has_lent_disk = true;
@@ -239,11 +234,12 @@ void losses_tick(void) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
         struct member *evictor =
             eviction_ms[i] != 0 && eviction_ms[i] <= world.now_ms ? faults_pick_member() : NULL;
-        if (evictor != NULL && henge_node_has_majority(evictor->node) &&
+        if (evictor != NULL && henge_node_has_majority(evictor->machine.node) &&
             set_has(view_statuses(evictor).dead, i)) {
             trace(evictor, "evicts %s", world.members[i].name);
             member_enter(evictor);
-            require(henge_node_evict(evictor->node, world.members[i].name), "henge_node_evict");
+            require(henge_node_evict(evictor->machine.node, world.members[i].name),
+                    "henge_node_evict");
             eviction_ms[i] = 0;
         }
     }

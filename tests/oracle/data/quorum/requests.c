@@ -8,7 +8,7 @@
 enum { READS_PER_TICK = 16, TICKS_PER_DELETE = 3, TICKS_PER_COLLECTION = 10 };
 
 static bool serves(const struct member *member) {
-    return member_is_responsive(member) && henge_transfers_sees_majority(member->transfers);
+    return member_is_responsive(member) && henge_transfers_sees_majority(member->engine.transfers);
 }
 
 /* Returns those of `members` that answer the coordinator. */
@@ -26,8 +26,8 @@ static member_set answering(const struct member *coordinator, member_set members
 static void judge_quorum(const struct member *coordinator, uint32_t key, member_set quorum) {
     write_set records = 0, tombstones = 0;
     for (uint32_t i = 0; i < world.stores_used; i++) {
-        records |= set_has(quorum, i) ? world.members[i].disk[key] : 0;
-        tombstones |= set_has(quorum, i) ? world.members[i].tombstones[key] : 0;
+        records |= set_has(quorum, i) ? world.members[i].rows[key].records : 0;
+        tombstones |= set_has(quorum, i) ? world.members[i].rows[key].tombstones : 0;
     }
     const write_set missed = world.keys[key].acknowledged & ~records;
     const write_set revived =
@@ -53,7 +53,7 @@ bool requests_read(const struct member *coordinator, uint32_t key) {
     bool has_quorum = false;
     for (uint32_t i = 0; i < world.stores_used; i++) {
         if (set_has(answered & owners.current, i) &&
-            henge_transfers_has(world.members[i].transfers, hash - 1, hash)) {
+            henge_transfers_has(world.members[i].engine.transfers, hash - 1, hash)) {
             replies |= set_of(i);
         }
     }
@@ -79,7 +79,7 @@ static void delete_some(const struct member *coordinator, uint32_t key) {
     }
     for (uint32_t i = 0; i < world.stores_used; i++) {
         if (set_has(accepted, i)) {
-            member_merge(&world.members[i], key, 0, records);
+            engine_merge(&world.members[i].engine, key, (struct row){.tombstones = records});
         }
     }
     state->acknowledged &= ~records; /* even a failed delete may take effect */
@@ -96,7 +96,7 @@ static void delete_some(const struct member *coordinator, uint32_t key) {
 
 /* Stores the coordinator's tombstones on all owners, and then drops them. */
 static void collect(const struct member *coordinator, uint32_t key) {
-    const write_set tombstones = coordinator->tombstones[key];
+    const write_set tombstones = coordinator->rows[key].tombstones;
     if (tombstones == 0 || !view_is_settled(coordinator, key)) {
         return;
     }
@@ -106,8 +106,8 @@ static void collect(const struct member *coordinator, uint32_t key) {
     }
     for (uint32_t i = 0; i < world.stores_used; i++) {
         if (set_has(owners.current, i)) {
-            world.members[i].disk[key] &= ~tombstones;
-            world.members[i].tombstones[key] &= ~tombstones;
+            world.members[i].rows[key].records &= ~tombstones;
+            world.members[i].rows[key].tombstones &= ~tombstones;
         }
     }
     world.keys[key].deleted |= tombstones;

@@ -2,7 +2,7 @@
 #include "tools/sim/history/cluster/actions.h"
 #include "base/assert.h"
 #include "tools/sim/engine/sim_memory.h"
-#include "tools/sim/history/fleet/inspection.h"
+#include "tools/sim/history/cluster/inspection.h"
 #include <stdlib.h>
 
 enum {
@@ -39,7 +39,7 @@ static void seeds_refresh(struct cluster *cluster) {
         struct server *server = cluster->servers[i];
         if (server->machine.state == MACHINE_RUNNING) {
             const struct machine_seeds seeds = seeds_of(cluster, server);
-            machine_set_seeds(&server->machine, &seeds);
+            daemon_set_seeds(server, &seeds);
         }
     }
 }
@@ -48,8 +48,8 @@ static void seeds_refresh(struct cluster *cluster) {
 
 static void boot(struct cluster *cluster, struct server *server) {
     const struct machine_seeds seeds = seeds_of(cluster, server);
-    machine_set_seeds(&server->machine, &seeds);
-    machine_start(&server->machine);
+    daemon_set_seeds(server, &seeds);
+    daemon_start(server);
     cluster_wait_ms(cluster, START_MS);
 }
 
@@ -59,8 +59,8 @@ const char *emptiest_zone(const struct cluster *cluster, enum role role) {
         uint32_t count = 0;
         for (uint32_t i = 0; i < cluster->servers_count; i++) {
             const struct server *server = cluster->servers[i];
-            count += server->fate == FATE_MEMBER && server->role == role &&
-                     server->machine.zone == zones[zone];
+            count +=
+                server->fate == FATE_MEMBER && server->role == role && server->zone == zones[zone];
         }
         emptiest = count < fewest ? zone : emptiest;
         fewest = count < fewest ? count : fewest;
@@ -103,7 +103,7 @@ void act_back_up(struct cluster *cluster, struct server *server) {
     char path[BACKUP_PATH_BYTES];
     cluster_note(cluster, "  back up %s", server->machine.name);
     if (server->machine.node != NULL) {
-        machine_save(&server->machine);
+        daemon_save(server);
     }
     directory_copy(server->machine.data_dir, backup_of(server, path));
     server->has_backup = true;
@@ -137,7 +137,7 @@ void act_start(struct cluster *cluster, struct server *server, enum disk disk) {
     cluster_note(cluster, "  start %s%s%s", machine->name, texts[disk],
                  machine->side != 0 ? " on the far side" : "");
     if (disk == DISK_MOVED || disk == DISK_NEW) {
-        machine_connect(&cluster->fleet, machine);
+        cluster_connect(cluster, server);
     }
     if (disk != DISK_KEPT && disk != DISK_MOVED) {
         server_lose_data(server);
@@ -168,7 +168,7 @@ void act_import(struct cluster *cluster, enum role role, uint32_t size, bool has
     for (uint32_t i = 0; i < size; i++) {
         others[i] = cluster_add(cluster, role, emptiest_zone(cluster, role));
         others[i]->fate = FATE_FOREIGN;
-        others[i]->machine.label = "theirs";
+        others[i]->label = "theirs";
         machine_set_side(&others[i]->machine, side);
         boot(cluster, others[i]);
     }
@@ -177,16 +177,16 @@ void act_import(struct cluster *cluster, enum role role, uint32_t size, bool has
     cluster_wait(cluster, ESTABLISHED_PERIODS);
     if (has_dead_member) {
         cluster_note(cluster, "  power off %s", others[--size]->machine.name);
-        machine_stop(&others[size]->machine, MACHINE_OFF);
+        daemon_stop(others[size], MACHINE_OFF);
         cluster_wait(cluster, 30);
     }
     cluster_note(cluster, "  power off that cluster, and give %s the label of this one",
                  others[0]->machine.name);
     for (uint32_t i = 0; i < size; i++) {
-        machine_stop(&others[i]->machine, MACHINE_OFF);
+        daemon_stop(others[i], MACHINE_OFF);
     }
     others[0]->fate = FATE_AWAY;
-    others[0]->machine.label = "ours";
+    others[0]->label = "ours";
     machine_set_side(&others[0]->machine, 0);
     act_start(cluster, others[0], DISK_KEPT);
 }
@@ -219,7 +219,7 @@ static void shut_down(struct cluster *cluster, struct server *server, enum stop 
         cluster_wait_ms(cluster, PREPARE_RESTART_MS);
     }
     server->stopped_ns = cluster->fleet.now_ns;
-    machine_stop(machine, stop == STOP_POWER ? MACHINE_OFF : MACHINE_IDLE);
+    daemon_stop(server, stop == STOP_POWER ? MACHINE_OFF : MACHINE_IDLE);
 }
 
 void act_stop(struct cluster *cluster, struct server *server, enum stop stop) {

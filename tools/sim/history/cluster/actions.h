@@ -3,7 +3,7 @@
 #ifndef TOOLS_SIM_HISTORY_CLUSTER_ACTIONS_H
 #define TOOLS_SIM_HISTORY_CLUSTER_ACTIONS_H
 
-#include "tools/sim/history/cluster/cluster.h"
+#include "tools/sim/history/cluster/daemon.h"
 
 enum stop {
     STOP_TERM,  /* SIGTERM, after which an owner with the storage policy does not leave */

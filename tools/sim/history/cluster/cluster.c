@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "tools/sim/engine/sim_memory.h"
+#include "tools/sim/history/cluster/daemon.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -63,13 +64,28 @@ void cluster_configure(const struct cluster_shape *shape, struct henge_config *c
     }
 }
 
+static void write_log(const struct machine *machine, const char *line) {
+    FILE *log = cluster_on(machine->fleet)->log;
+    if (log != NULL) {
+        fleet_print_time(machine->fleet, log);
+        fprintf(log, "      | %s\n", line);
+    }
+}
+
 struct cluster *cluster_create(const struct cluster_shape *shape, const struct henge_config *config,
                                uint64_t seed, FILE *story, FILE *log) {
     struct cluster *cluster = sim_zeroed(1, sizeof(*cluster));
     cluster->shape = *shape;
     cluster->random = random_of_seed(hash64_pair(seed, SEED_OPERATOR));
     cluster->story = story;
-    fleet_init(&cluster->fleet, config, hash64_pair(seed, SEED_FLEET), log);
+    cluster->log = log;
+    fleet_init(&cluster->fleet,
+               &(struct fleet_options){.hosts = CLUSTER_HOSTS_MAX,
+                                       .seed = hash64_pair(seed, SEED_FLEET),
+                                       .config = config,
+                                       .log = write_log,
+                                       .log_level = log != NULL ? HENGE_LOG_INFO : HENGE_LOG_ERROR,
+                                       .poll = daemon_poll});
     if (shape->has_data_dirs) {
         directory_create_root(cluster->root);
     }
@@ -77,14 +93,19 @@ struct cluster *cluster_create(const struct cluster_shape *shape, const struct h
 }
 
 void cluster_destroy(struct cluster *cluster) {
+    cluster->log = NULL;
     fleet_deinit(&cluster->fleet);
     if (cluster->shape.has_data_dirs) {
-        directory_remove(cluster->root);
+        directory_destroy(cluster->root);
     }
     for (uint32_t i = 0; i < cluster->servers_count; i++) {
         free(cluster->servers[i]);
     }
     free(cluster);
+}
+
+void cluster_connect(struct cluster *cluster, struct server *server) {
+    machine_connect(&cluster->fleet, &server->machine, cluster->hosts_count++);
 }
 
 struct server *cluster_add(struct cluster *cluster, enum role role, const char *zone) {
@@ -95,16 +116,16 @@ struct server *cluster_add(struct cluster *cluster, enum role role, const char *
     server->disk_ns = cluster->fleet.now_ns;
     snprintf(machine->name, sizeof(machine->name), "%s%u", roles[role].prefix,
              cluster->servers_count);
-    machine->label = "ours";
-    machine->role = roles[role].role;
-    machine->zone = zone;
-    machine->weight = server_is_owner(server);
+    server->label = "ours";
+    server->role_name = roles[role].role;
+    server->zone = zone;
+    server->weight = server_is_owner(server);
     if (cluster->shape.has_data_dirs) {
         snprintf(machine->data_dir, sizeof(machine->data_dir), "%s/%u", cluster->root,
                  cluster->servers_count);
         directory_clear(machine->data_dir);
     }
-    machine_connect(&cluster->fleet, machine);
+    cluster_connect(cluster, server);
     cluster->servers[cluster->servers_count++] = server;
     return server;
 }

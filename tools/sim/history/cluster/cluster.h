@@ -10,10 +10,11 @@
 #include "base/random.h"
 #include "tools/sim/history/cluster/declarers.h"
 #include "tools/sim/history/cluster/findings.h"
-#include "tools/sim/history/fleet/directories.h"
-#include "tools/sim/history/fleet/fleet.h"
+#include "tools/sim/fleet/directories.h"
+#include "tools/sim/fleet/fleet.h"
 
 enum { CLUSTER_MEMBERS_MAX = 30, CLUSTER_SERVERS_MAX = 2048 };
+enum { CLUSTER_HOSTS_MAX = 4096, CLUSTER_PROCESSES_MAX = 128 };
 
 /* The nodes' timers, in periods. */
 enum {
@@ -37,6 +38,14 @@ enum fate {
 
 struct server {
     struct machine machine;
+    /* The other settings of its next process. */
+    const char *label, *role_name, *zone;
+    uint32_t weight;
+    uint32_t vnodes;            /* 0: the cluster's */
+    const char *wrong_data_dir; /* what its node is given instead, or NULL */
+    /* For daemon.c. */
+    uint64_t maintain_ns, owners_digest, polls;
+
     enum role role;
     enum fate fate;
     bool has_backup;
@@ -64,20 +73,22 @@ struct cluster_shape {
 };
 
 struct cluster {
-    struct cluster_shape shape;
     struct fleet fleet;
-    struct random random; /* the operator's */
-    FILE *story;          /* receives what happens; may be NULL */
+    struct cluster_shape shape;
+    struct store *store;                              /* NULL without one, like the next field */
+    void (*start_application)(struct server *server); /* before its node joins */
+    struct random random;                             /* the operator's */
+    FILE *story, *log; /* receive what happens, and the nodes' logs; may be NULL */
     char root[DIRECTORY_ROOT_BYTES];
     struct server *servers[CLUSTER_SERVERS_MAX]; /* all that there have been, oldest first */
-    uint32_t servers_count;
+    uint32_t servers_count, hosts_count;
     uint32_t substitutes[ROLES]; /* at most so many dead owners may still be replaced */
     struct findings findings;
 };
 
 struct servers {
     uint32_t count;
-    struct server *all[FLEET_PROCESSES_MAX];
+    struct server *all[CLUSTER_PROCESSES_MAX];
 };
 
 /* The settings that all nodes of such a cluster share. */
@@ -88,6 +99,8 @@ struct cluster *cluster_create(const struct cluster_shape *shape, const struct h
 void cluster_destroy(struct cluster *cluster);
 /* Returns a machine with a new name and address, which is off. */
 struct server *cluster_add(struct cluster *cluster, enum role role, const char *zone);
+/* Gives a server without a process an address that has never been used. */
+void cluster_connect(struct cluster *cluster, struct server *server);
 
 void cluster_wait(struct cluster *cluster, uint32_t periods);
 void cluster_wait_ms(struct cluster *cluster, uint64_t ms);
@@ -102,6 +115,14 @@ bool cluster_has_namesake(const struct cluster *cluster, const struct server *se
 /* Whether side 0 has a majority for certain, even after `leaving` of its owners have left and
  * `dying` more have died. */
 bool cluster_keeps_majority(const struct cluster *cluster, uint32_t leaving, uint32_t dying);
+
+static inline struct server *server_on(struct machine *machine) {
+    return (struct server *)machine;
+}
+
+static inline struct cluster *cluster_on(struct fleet *fleet) {
+    return (struct cluster *)fleet;
+}
 
 static inline bool server_is_owner(const struct server *server) {
     return server->role != ROLE_ROUTER;

@@ -1,7 +1,8 @@
 /* tools/sim/history/judge/checks.c - see checks.h. */
 #include "tools/sim/history/judge/checks.h"
 #include "base/assert.h"
-#include "tools/sim/history/fleet/inspection.h"
+#include "tools/sim/history/cluster/daemon.h"
+#include "tools/sim/history/cluster/inspection.h"
 #include <stdarg.h>
 #include <string.h>
 
@@ -214,7 +215,7 @@ static bool check_size(struct machine *machine, struct detail *detail) {
         return true;
     }
     char name[HENGE_NAME_BYTES + 16];
-    machine_save(machine);
+    daemon_save(server_on(machine));
     /* The files of peers have a fixed limit instead. */
     const size_t bytes = directory_largest_file(machine->data_dir, ".peer", name, sizeof(name));
     return bytes <= FILE_BYTES_PER_MEMBER * (sizes.live + down) ||

@@ -2,7 +2,7 @@
 #include "tools/sim/history/judge/judge.h"
 #include "base/clock.h"
 #include "base/min_max.h"
-#include "tools/sim/history/fleet/inspection.h"
+#include "tools/sim/history/cluster/inspection.h"
 #include "tools/sim/history/judge/checks.h"
 #include "tools/sim/history/cluster/actions.h"
 #include <string.h>

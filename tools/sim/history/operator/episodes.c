@@ -72,7 +72,7 @@ static void recreate_many(struct cluster *cluster) {
     }
     cluster_wait(cluster, between(random, 1, 60));
     for (uint32_t i = 0; i < count; i++) {
-        (void)act_add(cluster, side.all[i]->role, side.all[i]->machine.zone, 0);
+        (void)act_add(cluster, side.all[i]->role, side.all[i]->zone, 0);
         cluster_wait(cluster, between(random, 0, 3));
     }
 }
@@ -152,7 +152,7 @@ static void split(struct cluster *cluster) {
         const struct server *model = any_of(random, &far);
         for (uint32_t left = min_of(room_for_members(cluster), between(random, 1, 5)); left > 0;
              left--) {
-            (void)act_add(cluster, model->role, model->machine.zone, 1);
+            (void)act_add(cluster, model->role, model->zone, 1);
             cluster_wait(cluster, between(random, 0, 10));
         }
     }

@@ -116,7 +116,7 @@ void maintain_redeploy(struct cluster *cluster) {
                  2 * gap_ms);
     for (uint32_t i = 0; i < group.count; i++) {
         struct server *old = group.all[i];
-        (void)act_add(cluster, old->role, old->machine.zone, 0);
+        (void)act_add(cluster, old->role, old->zone, 0);
         cluster_wait_ms(cluster, gap_ms);
         act_retire(cluster, old, STOP_LEAVE);
         cluster_wait_ms(cluster, gap_ms);
@@ -139,13 +139,13 @@ void maintain_replace(struct cluster *cluster) {
     for (uint32_t i = 0; i < group.count; i++) {
         struct server *old = group.all[i];
         if (adds_first) {
-            (void)act_add(cluster, old->role, old->machine.zone, 0);
+            (void)act_add(cluster, old->role, old->zone, 0);
             cluster_wait(cluster, overlap);
         }
         act_retire(cluster, old, stop);
         if (!adds_first) {
             cluster_wait(cluster, overlap);
-            (void)act_add(cluster, old->role, old->machine.zone, 0);
+            (void)act_add(cluster, old->role, old->zone, 0);
         }
         old->fate = is_orderly && old->fate == FATE_LOST ? FATE_REPLACED : old->fate;
         cluster_wait(cluster, gap);

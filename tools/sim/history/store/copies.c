@@ -1,11 +1,13 @@
 /* tools/sim/history/store/copies.c - see copies.h. */
 #include "tools/sim/history/store/copies.h"
 #include "base/hash.h"
-#include "tools/sim/history/store/requests.h"
+#include "tools/sim/fleet/requests.h"
+#include "tools/sim/history/store/store.h"
 
 static uint64_t keys_in(const struct machine *machine, enum henge_ring_which which,
                         const char *name) {
     const struct henge_view *view;
+    const uint64_t *hashes = store_of(cluster_on(machine->fleet))->hashes;
     uint64_t keys = 0;
     henge_reader_begin(machine->reader, &view);
     const struct henge_ring *ring = henge_view_ring(view, which);
@@ -13,7 +15,7 @@ static uint64_t keys_in(const struct machine *machine, enum henge_ring_which whi
     for (uint32_t key = 0; key < STORE_KEYS && slot != HENGE_NO_SLOT; key++) {
         struct henge_route route;
         const bool has_owners =
-            henge_ring_owners(ring, key_hash(key), STORE_REPLICAS, &route) == HENGE_OK;
+            henge_ring_owners(ring, hashes[key], STORE_REPLICAS, &route) == HENGE_OK;
         for (uint32_t i = 0; has_owners && i < route.owners_count; i++) {
             keys |= (uint64_t)(route.owners[i].slot == slot) << key;
         }

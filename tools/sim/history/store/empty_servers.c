@@ -47,8 +47,8 @@ static struct server *add_far(struct cluster *cluster, const struct server *seed
     struct server *server = cluster_add(cluster, ROLE_PLAIN, emptiest_zone(cluster, ROLE_PLAIN));
     cluster_note(cluster, "  add %s on the far side", server->machine.name);
     machine_set_side(&server->machine, FAR_SIDE);
-    machine_set_seeds(&server->machine, &seeds);
-    machine_start(&server->machine);
+    daemon_set_seeds(server, &seeds);
+    daemon_start(server);
     return server;
 }
 

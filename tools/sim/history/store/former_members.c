@@ -6,7 +6,7 @@
 #include "tools/sim/history/store/repairs.h"
 
 static struct server *add_substitute(struct cluster *cluster, const struct server *server) {
-    return act_add(cluster, ROLE_PLAIN, server->machine.zone, 0);
+    return act_add(cluster, ROLE_PLAIN, server->zone, 0);
 }
 
 void outage_restart_all(struct cluster *cluster) {
@@ -43,7 +43,7 @@ void outage_replace(struct cluster *cluster, uint32_t count, bool is_quiet) {
 
 static struct servers old_machines(const struct cluster *cluster) {
     struct servers found = {.count = 0};
-    for (uint32_t i = 0; i < cluster->servers_count && found.count < FLEET_PROCESSES_MAX; i++) {
+    for (uint32_t i = 0; i < cluster->servers_count && found.count < CLUSTER_PROCESSES_MAX; i++) {
         struct server *server = cluster->servers[i];
         if (server->fate == FATE_REPLACED && !cluster_has_namesake(cluster, server)) {
             found.all[found.count++] = server;

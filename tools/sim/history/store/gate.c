@@ -43,7 +43,7 @@ static bool ask(struct cluster *cluster, struct machine *machine,
 void gate_await(struct store *store, const struct servers *candidates, uint32_t batch_max,
                 uint32_t patience, struct gate_answer *answer_out) {
     struct cluster *cluster = store->cluster;
-    const char *names[FLEET_PROCESSES_MAX];
+    const char *names[CLUSTER_PROCESSES_MAX];
     struct question question = {.candidates = candidates, .allowed = &answer_out->allowed};
     const struct henge_stop_query query = {.size_bytes = sizeof(query),
                                            .members = names,

@@ -1,7 +1,7 @@
 /* tools/sim/history/store/growth.c - see growth.h. */
 #include "tools/sim/history/store/growth.h"
 #include "base/min_max.h"
-#include "tools/sim/history/fleet/inspection.h"
+#include "tools/sim/history/cluster/inspection.h"
 #include "tools/sim/history/judge/judge.h"
 
 enum { FORMER_MEMBER_BYTES = 96, PATIENCE = 120 /* in periods, of which keep_ms takes half */ };

@@ -63,17 +63,17 @@ void outage_empty_two(struct cluster *cluster) {
 
 void outage_copy_settings(struct cluster *cluster) {
     const struct server *original = any_member(cluster);
-    struct server *copy = cluster_add(cluster, ROLE_PLAIN, original->machine.zone);
+    struct server *copy = cluster_add(cluster, ROLE_PLAIN, original->zone);
     cluster_note(cluster, "a machine starts with the settings of %s", original->machine.name);
     step_begin_outage(cluster, "  it has an empty disk");
     memcpy(copy->machine.name, original->machine.name, sizeof(copy->machine.name));
     copy->fate = FATE_REPLACED;
-    machine_set_seeds(&copy->machine, &original->machine.seeds);
-    machine_start(&copy->machine);
-    for (uint32_t i = 0; i < WITHDRAWAL_PATIENCE && !engine_of(copy)->has_lost_name; i++) {
+    daemon_set_seeds(copy, &original->machine.seeds);
+    daemon_start(copy);
+    for (uint32_t i = 0; i < WITHDRAWAL_PATIENCE && !has_lost_name(copy); i++) {
         cluster_wait(cluster, 1);
     }
-    if (!engine_of(copy)->has_lost_name || engine_of(original)->has_lost_name) {
+    if (!has_lost_name(copy) || has_lost_name(original)) {
         store_report(store_of(cluster), FINDING_WRONG_SURVIVOR,
                      "the copy of %s has not withdrawn, or the original has", copy->machine.name);
     }

@@ -88,7 +88,7 @@ void outage_displace(struct cluster *cluster) {
         cluster_wait(cluster, between(random, 10, WRITE_PERIODS));
         set_weight(cluster, heavy, 1);
     } else {
-        struct server *visitor = act_add(cluster, ROLE_PLAIN, absent->machine.zone, 0);
+        struct server *visitor = act_add(cluster, ROLE_PLAIN, absent->zone, 0);
         store_await_place(store_of(cluster), visitor);
         cluster_wait(cluster, between(random, 5, WRITE_PERIODS));
         act_retire(cluster, visitor, chance(random, 50) ? STOP_LEAVE : STOP_POWER);
@@ -156,7 +156,7 @@ void outage_outlast_retired(struct cluster *cluster) {
 
 void outage_supersede(struct cluster *cluster) {
     struct server *old = any_member(cluster);
-    struct server *successor = cluster_add(cluster, ROLE_PLAIN, old->machine.zone);
+    struct server *successor = cluster_add(cluster, ROLE_PLAIN, old->zone);
     step_begin_outage(cluster, "a machine is replaced under its name, and outlives its successor");
     memcpy(successor->machine.name, old->machine.name, sizeof(old->machine.name));
     successor->fate = FATE_AWAY;
@@ -183,7 +183,7 @@ static void lose_disk(struct cluster *cluster, struct server *server, bool has_s
                                             : "a member loses its disk");
     memcpy(snapshot, engine_of(server)->rows, sizeof(snapshot));
     if (has_snapshot) {
-        engine_save(engine_of(server));
+        application_save(engine_of(server));
         act_back_up(cluster, server);
         cluster_wait(cluster, COLLECTION_PERIODS);
         step_disturb(cluster);

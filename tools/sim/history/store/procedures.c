@@ -62,16 +62,16 @@ void procedure_edit_placement(struct cluster *cluster, bool edits_zone) {
     cluster_note(cluster, "restart two members with %s", edits_zone ? "a new zone" : "more tokens");
     store_pin_owners(store_of(cluster));
     for (uint32_t i = 0; i < edited.count; i++) {
-        struct machine *machine = &edited.all[i]->machine;
-        zones[i] = machine->zone;
-        machine->zone = edits_zone ? "new" : machine->zone;
-        machine->vnodes = edits_zone ? 0 : 2 * cluster->fleet.config.vnodes;
+        struct server *server = edited.all[i];
+        zones[i] = server->zone;
+        server->zone = edits_zone ? "new" : server->zone;
+        server->vnodes = edits_zone ? 0 : 2 * cluster->fleet.config.vnodes;
     }
     restart_all(cluster, edited, any_disk(cluster));
     cluster_note(cluster, "undo the edit");
     for (uint32_t i = 0; i < edited.count; i++) {
-        edited.all[i]->machine.zone = zones[i];
-        edited.all[i]->machine.vnodes = 0;
+        edited.all[i]->zone = zones[i];
+        edited.all[i]->vnodes = 0;
     }
     restart_all(cluster, edited, DISK_KEPT);
 }
@@ -173,7 +173,7 @@ void procedure_cancel_join(struct cluster *cluster) {
 void procedure_replace_partitioned(struct cluster *cluster) {
     struct store *store = store_of(cluster);
     struct server *old = any_member(cluster);
-    struct server *successor = cluster_add(cluster, ROLE_PLAIN, old->machine.zone);
+    struct server *successor = cluster_add(cluster, ROLE_PLAIN, old->zone);
     cluster_note(cluster, "replace a partitioned machine under its name");
     store_pin_owners(store);
     memcpy(successor->machine.name, old->machine.name, sizeof(old->machine.name));
@@ -183,16 +183,16 @@ void procedure_replace_partitioned(struct cluster *cluster) {
     act_start(cluster, successor, DISK_NEW);
     cluster_wait(cluster, SUSPICION_MAX);
     act_reconnect(cluster);
-    for (uint32_t i = 0; i < WITHDRAW_PATIENCE && !engine_of(old)->has_lost_name; i++) {
+    for (uint32_t i = 0; i < WITHDRAW_PATIENCE && !has_lost_name(old); i++) {
         cluster_wait(cluster, 1);
     }
-    const bool has_withdrawn = engine_of(old)->has_lost_name;
+    const bool has_withdrawn = has_lost_name(old);
     act_stop(cluster, old, STOP_KILL);
     cluster_wait(cluster, 5);
-    if (!has_withdrawn || engine_of(successor)->has_lost_name) {
+    if (!has_withdrawn || has_lost_name(successor)) {
         store_report(store, FINDING_WRONG_SURVIVOR, "the old %s has %s, and the new one has %s",
                      old->machine.name, has_withdrawn ? "withdrawn" : "stayed",
-                     engine_of(successor)->has_lost_name ? "withdrawn" : "stayed");
+                     has_lost_name(successor) ? "withdrawn" : "stayed");
     }
 }
 

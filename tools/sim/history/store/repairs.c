@@ -1,7 +1,7 @@
 /* tools/sim/history/store/repairs.c - see repairs.h. */
 #include "tools/sim/history/store/repairs.h"
 #include "base/assert.h"
-#include "tools/sim/history/fleet/inspection.h"
+#include "tools/sim/history/cluster/inspection.h"
 #include "tools/sim/history/operator/choices.h"
 #include <string.h>
 
@@ -142,7 +142,7 @@ static struct machine *find_missing_disks(const struct cluster *cluster) {
 
 void step_give_up_missing_disks(struct cluster *cluster, const struct servers *empty) {
     for (uint32_t waited = 0; waited < STORE_PATIENCE; waited++) {
-        const char *names[FLEET_PROCESSES_MAX];
+        const char *names[CLUSTER_PROCESSES_MAX];
         size_t count = 0;
         for (uint32_t i = 0; i < empty->count; i++) {
             if (!engine_is_accepted(engine_of(empty->all[i]))) {
@@ -194,7 +194,7 @@ void step_declare_disk(struct cluster *cluster, struct server *server, const str
         store_start_restored(store_of(cluster), server, rows);
     } else {
         cluster_note(cluster, "  erase the keys of %s", server->machine.name);
-        engine_erase_disk(&server->machine);
+        application_erase_disk(&server->machine);
         server_lose_data(server);
         act_start(cluster, server, DISK_KEPT);
     }

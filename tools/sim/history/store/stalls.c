@@ -4,7 +4,7 @@
 #include "tools/sim/history/store/growth.h"
 #include "tools/sim/history/store/repairs.h"
 
-enum { SLOW_FETCH_MS = 60000 };
+enum { SLOW_FETCH_MS = 20000 };
 
 void outage_hang_minority(struct cluster *cluster) {
     struct store *store = store_of(cluster);

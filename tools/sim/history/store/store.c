@@ -6,7 +6,7 @@
 #include "tools/sim/history/judge/judge.h"
 #include "tools/sim/history/operator/choices.h"
 #include "tools/sim/history/store/copies.h"
-#include "tools/sim/history/store/requests.h"
+#include "tools/sim/fleet/requests.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <string.h>
@@ -20,6 +20,7 @@ enum {
     /* A write loses one of its messages in half of the cases. */
     LOST_POSITIONS = 2 * STORE_REPLICAS,
     PLACE_POLL_MS = 20,
+    ERASE_MS = 20,
     READ_PATIENCE = 60 /* in periods */
 };
 
@@ -36,12 +37,12 @@ void store_report(struct store *store, enum finding kind, const char *format, ..
 
 /* Owners. */
 
-static uint64_t owners_digest(const struct henge_ring *ring) {
+static uint64_t owners_digest(const struct store *store, const struct henge_ring *ring) {
     uint64_t digest = 0;
     for (uint32_t key = 0; key < STORE_KEYS; key++) {
         struct henge_route route;
         const bool has_owners =
-            henge_ring_owners(ring, key_hash(key), STORE_REPLICAS, &route) == HENGE_OK;
+            henge_ring_owners(ring, store->hashes[key], STORE_REPLICAS, &route) == HENGE_OK;
         for (uint32_t i = 0; has_owners && i < route.owners_count; i++) {
             digest = hash64_pair(digest, hash64_text(henge_ring_name(ring, route.owners[i].slot)));
         }
@@ -53,7 +54,7 @@ void store_pin_owners(struct store *store) {
     const struct machine *machine = &cluster_side(store->cluster, 0).all[0]->machine;
     const struct henge_view *view;
     henge_reader_begin(machine->reader, &view);
-    store->pinned_owners = owners_digest(henge_view_ring(view, HENGE_RING_CURRENT));
+    store->pinned_owners = owners_digest(store, henge_view_ring(view, HENGE_RING_CURRENT));
     store->pinned_fingerprint = 0;
     henge_reader_end(machine->reader);
 }
@@ -67,7 +68,7 @@ static void judge_owners(struct store *store, const struct machine *machine) {
     henge_reader_begin(machine->reader, &view);
     const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
     if (henge_ring_fingerprint(ring) != store->pinned_fingerprint &&
-        owners_digest(ring) != store->pinned_owners) {
+        owners_digest(store, ring) != store->pinned_owners) {
         store_report(store, FINDING_KEYS_MOVED, "keys have other owners on %s", machine->name);
     }
     store->pinned_fingerprint = henge_ring_fingerprint(ring);
@@ -157,8 +158,8 @@ bool store_seems_idle(const struct store *store) {
 }
 
 static void collect(struct store *store, const struct engine *via) {
-    const bool guesses =
-        store->may_guess && !via->options.declares_quorum && store_seems_idle(store);
+    const bool guesses = store->may_guess && !application_of(via)->options.declares_quorum &&
+                         store_seems_idle(store);
     for (uint32_t key = 0; key < STORE_KEYS && engine_is_open(via); key++) {
         const uint64_t dropped = request_collect(via, key, guesses);
         store->deleted[key] |= dropped;
@@ -286,7 +287,7 @@ void store_start_restored(struct store *store, struct server *server, const stru
         store->revivable[key] |= rows[key].records & ~store->acknowledged[key];
         store->salvaged[key] |= rows[key].records & store->given_up[key];
     }
-    engine_vouch_for_disk(&server->machine);
+    application_vouch_for_disk(&server->machine);
     server_lose_data(server);
     act_start(store->cluster, server, DISK_KEPT);
 }
@@ -379,37 +380,47 @@ void store_review(struct store *store) {
 
 /* The fleet's application. */
 
-static void *start(void *context, struct machine *machine) {
-    struct store *store = context;
+static void start(struct server *server) {
+    struct store *store = store_of(cluster_on(server->machine.fleet));
     const enum declarers declarers = store->cluster->shape.declarers;
-    struct engine_options options = {.seed = random_below(&store->random, UINT32_MAX),
-                                     .fetch_ms = store->fetch_ms,
-                                     .timeout_percent = declarers != NO_QUORUM_STORE ? 10 : 0,
-                                     .awaits_majority = store->awaits_majority};
+    const struct engine_options engine = {.keys = &store->keys,
+                                          .seed = random_below(&store->random, UINT32_MAX),
+                                          .fetch_ms = store->fetch_ms,
+                                          .timeout_percent = declarers != NO_QUORUM_STORE ? 10 : 0,
+                                          .erase_ms = ERASE_MS};
+    struct application_options options = {.awaits_majority = store->awaits_majority};
     /* A member may gain or lose the option whenever it restarts. */
     options.declares_quorum =
         declarers == DECLARERS_ALL || (declarers == DECLARERS_SOME && chance(&store->random, 70));
     options.opens_early =
         options.declares_quorum && !options.awaits_majority && chance(&store->random, 50);
-    return engine_start(machine, &options);
+    application_start(&server->machine, engine, options);
 }
 
-static uint64_t tick(void *context) {
-    struct store *store = context;
-    const struct cluster *cluster = store->cluster;
-    if (store->has_clients && cluster->fleet.processes_count > 0) {
-        run_clients(store);
+static uint64_t poll_process(struct machine *machine) {
+    const uint64_t due_ns = application_poll(machine);
+    return time_earlier(due_ns, daemon_poll(machine));
+}
+
+static uint64_t tick(struct fleet *fleet) {
+    const struct cluster *cluster = cluster_on(fleet);
+    if (store_of(cluster)->has_clients && fleet->processes_count > 0) {
+        run_clients(store_of(cluster));
     }
-    return cluster->fleet.now_ns + cluster->shape.period_ms * NS_PER_MS / TICKS_PER_PERIOD;
+    return fleet->now_ns + cluster->shape.period_ms * NS_PER_MS / TICKS_PER_PERIOD;
 }
 
 void store_init(struct store *store, struct cluster *cluster) {
     *store = (struct store){.cluster = cluster,
                             .random = random_of_seed(random_below(&cluster->random, UINT32_MAX))};
+    store->keys = keyspace_spread(store->hashes, STORE_KEYS, STORE_REPLICAS);
     store->is_strict = cluster->shape.declarers == DECLARERS_ALL;
-    store->fetch_ms = 50U << between(&store->random, 0, 6);
-    cluster->fleet.application = (struct fleet_application){
-        .context = store, .start = start, .poll = engine_poll, .stop = engine_stop, .tick = tick};
+    store->fetch_ms = 20U << between(&store->random, 0, 6);
+    cluster->store = store;
+    cluster->start_application = start;
+    cluster->fleet.options.poll = poll_process;
+    cluster->fleet.options.stop = application_stop;
+    cluster->fleet.options.tick = tick;
 }
 
 static void initialize(struct store *store) {
@@ -427,7 +438,7 @@ static void initialize(struct store *store) {
 }
 
 void store_found(struct store *store) {
-    cluster_note(store->cluster, "a fetch takes up to %u ms", store->fetch_ms);
+    cluster_note(store->cluster, "each step of a fetch takes up to %u ms", store->fetch_ms);
     act_found(store->cluster);
     initialize(store);
     store_settle(store);

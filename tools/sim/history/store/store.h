@@ -9,8 +9,8 @@
 #ifndef TOOLS_SIM_HISTORY_STORE_STORE_H
 #define TOOLS_SIM_HISTORY_STORE_STORE_H
 
-#include "tools/sim/history/cluster/cluster.h"
-#include "tools/sim/history/store/engine.h"
+#include "tools/sim/history/cluster/daemon.h"
+#include "tools/sim/history/store/application.h"
 
 /* How long anything may take before it counts as stuck, in periods. */
 enum { STORE_PATIENCE = 600 };
@@ -24,6 +24,8 @@ struct store_counts {
 
 struct store {
     struct cluster *cluster;
+    uint64_t hashes[STORE_KEYS];
+    struct keyspace keys;
     struct random random; /* the clients' and the engines' */
     uint32_t fetch_ms;
     bool has_clients;
@@ -84,12 +86,16 @@ __attribute__((format(printf, 3, 4))) void store_report(struct store *store, enu
                                                         const char *format, ...);
 
 static inline struct store *store_of(const struct cluster *cluster) {
-    return cluster->fleet.application.context;
+    return cluster->store;
 }
 
 /* Returns NULL if it has no process. */
 static inline struct engine *engine_of(const struct server *server) {
     return server->machine.application;
+}
+
+static inline bool has_lost_name(const struct server *server) {
+    return engine_of(server)->is_silent;
 }
 
 #endif

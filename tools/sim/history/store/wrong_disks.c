@@ -1,6 +1,6 @@
 /* tools/sim/history/store/wrong_disks.c - see wrong_disks.h. */
 #include "tools/sim/history/store/wrong_disks.h"
-#include "tools/sim/history/fleet/directories.h"
+#include "tools/sim/fleet/directories.h"
 #include "tools/sim/history/operator/choices.h"
 #include "tools/sim/history/store/repairs.h"
 #include <string.h>
@@ -35,7 +35,7 @@ void outage_roll_back(struct cluster *cluster) {
     }
     step_begin_outage(cluster, "a member is rolled back to a snapshot, and nobody declares that");
     memcpy(snapshot, engine_of(server)->rows, sizeof(snapshot));
-    engine_save(engine_of(server));
+    application_save(engine_of(server));
     act_back_up(cluster, server);
     cluster_wait_ms(cluster, DETECTABLE_AGE_MS);
     act_stop(cluster, server, between(&cluster->random, STOP_KILL, STOP_POWER));
@@ -50,7 +50,7 @@ void outage_roll_back(struct cluster *cluster) {
 
 void outage_restore_database(struct cluster *cluster) {
     struct server *server = any_member(cluster);
-    const struct database backup = engine_database(engine_of(server));
+    const struct database backup = application_database(engine_of(server));
     const bool has_new_directory = chance(&cluster->random, 50);
     if (!store_of(cluster)->is_strict) {
         return; /* only has_quorum_writes checks a disk */
@@ -62,7 +62,7 @@ void outage_restore_database(struct cluster *cluster) {
     if (has_new_directory) {
         directory_clear(server->machine.data_dir);
     }
-    engine_restore_database(&server->machine, &backup);
+    application_restore_database(&server->machine, &backup);
     server_lose_data(server);
     act_start(cluster, server, DISK_KEPT);
     require_refusal(cluster, server);
@@ -86,7 +86,7 @@ void outage_rename_disk(struct cluster *cluster) {
     old->was_refilled = false;
     store_settle(store);
     cluster_wait(cluster, COLLECTION_PERIODS);
-    struct server *renamed = add_stopped(cluster, old->machine.zone);
+    struct server *renamed = add_stopped(cluster, old->zone);
     directory_copy(old->machine.data_dir, renamed->machine.data_dir);
     act_start(cluster, renamed, DISK_KEPT);
     require_refusal(cluster, renamed);
@@ -103,9 +103,9 @@ void outage_misplace_data(struct cluster *cluster) {
     step_begin_outage(cluster, shares ? "a new member has the data_dir of another"
                                       : "a new member has no data_dir");
     struct server *server = add_stopped(cluster, emptiest_zone(cluster, ROLE_PLAIN));
-    server->machine.wrong_data_dir = shares ? other->machine.data_dir : "";
+    server->wrong_data_dir = shares ? other->machine.data_dir : "";
     act_start(cluster, server, DISK_KEPT);
     require_refusal(cluster, server);
-    server->machine.wrong_data_dir = NULL;
+    server->wrong_data_dir = NULL;
     act_start(cluster, server, DISK_KEPT);
 }

@@ -45,8 +45,8 @@ static bool open_topology(struct member *member) {
                                                    .wants_primaries = true,
                                                    .confirms_refill = confirms_refill(member)};
     char reason[HENGE_REASON_BYTES] = "";
-    const enum henge_status status =
-        henge_topology_create(member->node, &options, &host->topology, reason, sizeof(reason));
+    const enum henge_status status = henge_topology_create(member->machine.node, &options,
+                                                           &host->topology, reason, sizeof(reason));
     trace(member, "creates its topology %s", reason);
     if (status == HENGE_CONFLICT && (host->is_foreign || member->has_other_salt)) {
         return false;
@@ -188,7 +188,7 @@ static void run(struct member *member) {
         return;
     }
     if (member->should_drain && view_statuses(member).own_state != HENGE_RING_DRAINING) {
-        require(henge_node_set_ring_state(member->node, HENGE_RING_DRAINING),
+        require(henge_node_set_ring_state(member->machine.node, HENGE_RING_DRAINING),
                 "henge_node_set_ring_state");
     }
     require(henge_topology_poll(host_of(member)->topology, world_now_ns(), &member->poll_due_ns),

@@ -2,7 +2,7 @@
 #include "replication/tests/oracle/data/managed/disks.h"
 #include "replication/tests/oracle/data/managed/epochs.h"
 #include "replication/tests/oracle/data/managed/history.h"
-#include "tests/oracle/data/data_dir.h"
+#include "tools/sim/fleet/directories.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/tally.h"
 #include <stdlib.h>
@@ -14,8 +14,8 @@ static bool should_mount;
 
 static void swap_data_dir(const struct member *member) {
     const struct text path = member_data_dir(world.directory, member->index);
-    struct saved_file *mounted = data_dir_save(path.chars);
-    data_dir_restore(path.chars, unmounted);
+    struct saved_file *mounted = directory_save(path.chars);
+    directory_restore(path.chars, unmounted);
     unmounted = mounted;
 }
 
@@ -45,7 +45,7 @@ void disks_wipe(const struct member *member, bool keeps_data_dir) {
     host->disk_epoch = host->stale_epoch = NEVER;
     history_forget_promises(member);
     if (!keeps_data_dir) {
-        data_dir_reset(member_data_dir(world.directory, member->index).chars);
+        directory_clear(member_data_dir(world.directory, member->index).chars);
     }
 }
 
@@ -76,7 +76,7 @@ static struct volume spare;
 
 static struct volume volume_save(const struct member *member) {
     struct volume volume = {
-        .files = data_dir_save(member_data_dir(world.directory, member->index).chars),
+        .files = directory_save(member_data_dir(world.directory, member->index).chars),
         .refill_epoch = host_of(member)->refill_epoch,
         .hurt_keys = host_of(member)->hurt_keys};
     memcpy(volume.keys, host_of(member)->disk, sizeof(volume.keys));
@@ -87,7 +87,7 @@ static struct volume volume_save(const struct member *member) {
 static void mount_spare(const struct member *member, uint64_t stale_epoch) {
     struct host *host = host_of(member);
     disks_wipe(member, false);
-    data_dir_restore(member_data_dir(world.directory, member->index).chars, spare.files);
+    directory_restore(member_data_dir(world.directory, member->index).chars, spare.files);
     memcpy(host->disk, spare.keys, sizeof(host->disk));
     memcpy(host->states, spare.states, sizeof(host->states));
     host->refill_epoch = spare.refill_epoch;
@@ -113,7 +113,7 @@ void disks_roll_back(const struct member *member) {
 }
 
 void disks_discard_spare(void) {
-    data_dir_discard(spare.files);
+    directory_discard(spare.files);
     spare = (struct volume){0};
 }
 

@@ -145,7 +145,7 @@ static void compare_view(const struct member *member, const struct henge_view *v
 
 void epochs_observe_view(const struct member *member) {
     const struct henge_view *view;
-    henge_reader_begin(member->reader, &view);
+    henge_reader_begin(member->machine.reader, &view);
     const uint64_t number = henge_view_epoch(view), previous = view_epochs[member->index];
     if (number < previous) {
         fail(FAILURE_EPOCHS, "%s goes back from epoch %" PRIu64 " to %" PRIu64, member->name,
@@ -154,7 +154,7 @@ void epochs_observe_view(const struct member *member) {
         compare_view(member, view, find_or_add(number));
     }
     view_epochs[member->index] = number;
-    henge_reader_end(member->reader);
+    henge_reader_end(member->machine.reader);
 }
 
 void epochs_started(const struct member *member) {
@@ -253,9 +253,9 @@ static member_set latest_owners(const struct epoch *epoch, uint32_t key) {
         const struct member *member = &world.members[i];
         const struct henge_view *view;
         if (model_is_serving(member)) {
-            henge_reader_begin(member->reader, &view);
+            henge_reader_begin(member->machine.reader, &view);
             owners = henge_view_epoch(view) == epoch->number ? placement_in(view, key).current : 0;
-            henge_reader_end(member->reader);
+            henge_reader_end(member->machine.reader);
         }
     }
     return owners;

@@ -118,14 +118,14 @@ static bool are_others_repaired(const struct member *member, bool only_co_owners
     if (world.parameters.replicas == 1 || host_of(member)->is_foreign || informant == NULL) {
         return false;
     }
-    henge_reader_begin(informant->reader, &view);
+    henge_reader_begin(informant->machine.reader, &view);
     for (uint32_t i = 0; i < world.stores_used; i++) {
         const struct member *other = &world.members[i];
         is_safe &= other == member || !set_has(model.damaged, i) || is_repaired(informant, other) ||
                    (only_co_owners &&
                     !share_a_range(view, model_slot_of(view, member), model_slot_of(view, other)));
     }
-    henge_reader_end(informant->reader);
+    henge_reader_end(informant->machine.reader);
     return is_safe;
 }
 

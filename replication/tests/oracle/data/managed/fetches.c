@@ -47,12 +47,12 @@ void fetches_begin(struct member *member, const struct henge_topology_event *eve
     }
     struct transfer *transfer = find(member, 0);
     *transfer = (struct transfer){.id = messages_new_id(), .event = *event};
-    henge_reader_begin(member->reader, &view);
+    henge_reader_begin(member->machine.reader, &view);
     for (uint32_t i = 0; i < event->sources_count; i++) {
         transfer->sources[i] = model_owner_at(view, event->sources[i]);
         sources |= set_of(transfer->sources[i]);
     }
-    henge_reader_end(member->reader);
+    henge_reader_end(member->machine.reader);
     if (set_has(sources, member->index) || set_count(sources) != event->sources_count) {
         fail(FAILURE_API, "a FETCH on %s lists itself, or a source twice", member->name);
     }

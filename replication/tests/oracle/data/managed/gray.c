@@ -29,9 +29,9 @@ static bool has(const struct member *member, enum gray_kind kind) {
 
 static uint64_t epoch_of(const struct member *member) {
     const struct henge_view *view;
-    henge_reader_begin(member->reader, &view);
+    henge_reader_begin(member->machine.reader, &view);
     const uint64_t epoch = henge_view_epoch(view);
-    henge_reader_end(member->reader);
+    henge_reader_end(member->machine.reader);
     return epoch;
 }
 
@@ -97,9 +97,9 @@ void gray_begin(struct member *member, enum gray_kind kind, const struct member 
     gray->other = other;
     gray->epoch = epoch_of(member);
     if (kind == GRAY_VIEW_PINNED) {
-        henge_reader_begin(member->reader, &gray->pinned);
+        henge_reader_begin(member->machine.reader, &gray->pinned);
         henge_view_pin(gray->pinned);
-        henge_reader_end(member->reader);
+        henge_reader_end(member->machine.reader);
     }
     if (!is_modeled()) {
         apply(member);
@@ -131,7 +131,7 @@ bool gray_connects(const struct member *from, const struct member *to) {
 /* --- Evidence --- */
 
 void gray_open(struct member *member) {
-    require(henge_watchdog_create(member->node, &grays[member->index].watchdog),
+    require(henge_watchdog_create(member->machine.node, &grays[member->index].watchdog),
             "henge_watchdog_create");
 }
 
@@ -145,9 +145,9 @@ void gray_close(struct member *member) {
 
 static void report(const struct member *from, const struct member *to, bool is_answered) {
     const struct henge_view *view;
-    henge_reader_begin(from->reader, &view);
+    henge_reader_begin(from->machine.reader, &view);
     henge_watchdog_request(grays[from->index].watchdog, model_slot_of(view, to), is_answered);
-    henge_reader_end(from->reader);
+    henge_reader_end(from->machine.reader);
 }
 
 bool gray_request(const struct member *from, const struct member *to, bool is_write,
@@ -167,7 +167,7 @@ static void probe(const struct member *from, const struct member *to) {
     member_set *unanswered = &grays[from->index].unanswered;
     const bool is_answered = member_is_responsive(to) && network_connects(from, to) &&
                              gray_connects(from, to) &&
-                             !draw_chance(DICE_WRITES, world.loss_percent);
+                             !draw_chance(DICE_WRITES, world.fleet.links.loss_percent);
     report(from, to, is_answered);
     *unanswered = is_answered || to->is_retired ? *unanswered & ~set_of(to->index)
                                                 : *unanswered | set_of(to->index);

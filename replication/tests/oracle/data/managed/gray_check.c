@@ -90,7 +90,7 @@ static uint64_t steady_clocks_ms(void) {
     static uint64_t jumped_ms;
     int64_t sum_ms = 0;
     for (uint32_t i = 0; i < world.stores_used; i++) {
-        sum_ms += world.members[i].clock_ahead_ms;
+        sum_ms += world.members[i].machine.clock_error_ms;
     }
     jumped_ms = sum_ms != last_sum_ms ? world.now_ms : jumped_ms;
     last_sum_ms = sum_ms;
@@ -128,7 +128,7 @@ static bool names_victim(const struct trial *trial, struct member *member) {
     size_t count;
     active[0].size_bytes = sizeof(active[0]);
     member_enter(member);
-    require(henge_conditions_get(member->node, active, HENGE_CONDITIONS_MAX, &count),
+    require(henge_conditions_get(member->machine.node, active, HENGE_CONDITIONS_MAX, &count),
             "henge_conditions_get");
     for (size_t i = 0; i < count; i++) {
         if (strcmp(active[i].name, is_link ? "links_failing" : "members_stalled") == 0) {

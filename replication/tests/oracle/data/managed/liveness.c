@@ -46,10 +46,10 @@ static bool has_own_keys(const struct member *member) {
     for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
         const struct henge_view *view;
         uint64_t token;
-        henge_reader_begin(member->reader, &view);
+        henge_reader_begin(member->machine.reader, &view);
         const bool is_primary =
             henge_view_primary(view, world.keys[key].hash, &token) == henge_view_self(view);
-        henge_reader_end(member->reader);
+        henge_reader_end(member->machine.reader);
         if (host->gained[key] != (is_primary ? token : 0)) {
             return UNMET(FAILURE_API, "GAINED and LOST disagree with the view of %s on key %u",
                          member->name, key);

@@ -17,7 +17,7 @@ uint64_t messages_new_id(void) {
 
 void messages_send(const struct message *message) {
     const bool is_local = message->from == message->to;
-    const uint32_t loss_percent = world.loss_percent + model.slow_percent / 4;
+    const uint32_t loss_percent = world.fleet.links.loss_percent + model.slow_percent / 4;
     bool is_delivered = is_local || (network_connects(message->from, message->to) &&
                                      !draw_chance(DICE_WRITES, loss_percent));
     if (message->type != MESSAGE_REPLY && message->type != MESSAGE_PART) {

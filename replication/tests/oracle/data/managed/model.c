@@ -67,11 +67,11 @@ uint32_t model_slot_of(const struct henge_view *view, const struct member *membe
 
 struct member *model_primary(const struct member *observer, uint32_t key) {
     const struct henge_view *view;
-    henge_reader_begin(observer->reader, &view);
+    henge_reader_begin(observer->machine.reader, &view);
     const uint32_t slot = henge_view_primary(view, world.keys[key].hash, NULL);
     struct member *primary =
         slot != HENGE_NO_SLOT ? &world.members[model_owner_at(view, slot)] : NULL;
-    henge_reader_end(observer->reader);
+    henge_reader_end(observer->machine.reader);
     return primary;
 }
 

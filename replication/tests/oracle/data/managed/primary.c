@@ -129,13 +129,13 @@ void primary_submit(uint32_t key, bool is_write) {
             give_up(operation);
         }
         if (member_is_responsive(member) && !gray_is_hung(member) && !operation->is_running) {
-            henge_reader_begin(member->reader, &view);
+            henge_reader_begin(member->machine.reader, &view);
             is_started =
                 henge_quorum_begin(view, world.keys[key].hash, &operation->quorum) == HENGE_OK;
             if (is_started) {
                 start(member, view, key, is_write);
             }
-            henge_reader_end(member->reader);
+            henge_reader_end(member->machine.reader);
         }
     }
 }
@@ -144,7 +144,7 @@ void primary_submit(uint32_t key, bool is_write) {
 static void write_back(struct member *member, uint32_t key, struct operation *operation) {
     const uint64_t token = operation->read_token = operation->quorum.since_epoch;
     const struct henge_view *view;
-    henge_reader_begin(member->reader, &view);
+    henge_reader_begin(member->machine.reader, &view);
     if (henge_quorum_begin(view, world.keys[key].hash, &operation->quorum) == HENGE_OK &&
         operation->quorum.since_epoch == token) {
         tally("operations", "takeovers");
@@ -152,7 +152,7 @@ static void write_back(struct member *member, uint32_t key, struct operation *op
     } else {
         give_up(operation);
     }
-    henge_reader_end(member->reader);
+    henge_reader_end(member->machine.reader);
 }
 
 void primary_on_reply(const struct message *reply) {

@@ -64,7 +64,7 @@ static void release(struct slow_write *write) {
 void replica_serve(struct message *request) {
     struct member *replica = request->to;
     const struct henge_view *view;
-    henge_reader_begin(replica->reader, &view);
+    henge_reader_begin(replica->machine.reader, &view);
     const enum henge_status status = henge_view_admit(
         view, world.keys[request->key].hash, model_slot_of(view, request->from), request->epoch);
     if (!is_admitted(request, status) &&
@@ -77,13 +77,13 @@ void replica_serve(struct message *request) {
     } else if (!defer(request, view)) {
         apply(request);
     }
-    henge_reader_end(replica->reader);
+    henge_reader_end(replica->machine.reader);
 }
 
 void replica_serve_fetch(struct message *request) {
     struct member *source = request->to;
     const struct henge_view *view;
-    henge_reader_begin(source->reader, &view);
+    henge_reader_begin(source->machine.reader, &view);
     const enum henge_status status =
         henge_view_admit_fetch(view, request->after, request->until,
                                model.mutant == APPLICATION_SOURCE_NOT_FENCED ? 1 : request->epoch);
@@ -96,7 +96,7 @@ void replica_serve_fetch(struct message *request) {
             request->copies[i] = stored.epoch >= request->missed_since ? stored : (struct copy){0};
         }
     }
-    henge_reader_end(source->reader);
+    henge_reader_end(source->machine.reader);
     messages_reply(request, MESSAGE_PART, is_served);
 }
 

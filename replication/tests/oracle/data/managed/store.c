@@ -52,7 +52,7 @@ static struct simstore_fate choose_fate(void *context, uint32_t client,
     if (request->is_swap && fate.effect_ns != TIME_NEVER) {
         proposals = array_grow(proposals, store.swaps_count, sizeof(*proposals));
         proposals[store.swaps_count] = (struct proposal){
-            .wall_ms = world_wall_ms() + (uint64_t)world.members[client].clock_ahead_ms};
+            .wall_ms = world_wall_ms() + (uint64_t)world.members[client].machine.clock_error_ms};
     }
     return fate;
 }

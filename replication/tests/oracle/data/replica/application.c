@@ -129,8 +129,8 @@ static bool open_replica(struct member *member) {
     char reason[HENGE_REASON_BYTES] = "";
     *process = (struct process){.restart_delay_ms = NEVER};
     storage_open(member, options.shards, storages);
-    const enum henge_status status =
-        henge_replica_create(member->node, &options, &process->replica, reason, sizeof(reason));
+    const enum henge_status status = henge_replica_create(
+        member->machine.node, &options, &process->replica, reason, sizeof(reason));
     trace(member, "creates its %sreplica with %u shards %s", member->is_older ? "older " : "",
           options.shards, reason);
     if (status == HENGE_CONFLICT &&
@@ -235,7 +235,7 @@ static void run(struct member *member) {
     uint32_t woken = ALL_SHARDS;
     process_of(member)->entered_ms = world.now_ms;
     if (member->should_drain && view_statuses(member).own_state != HENGE_RING_DRAINING) {
-        require(henge_node_set_ring_state(member->node, HENGE_RING_DRAINING),
+        require(henge_node_set_ring_state(member->machine.node, HENGE_RING_DRAINING),
                 "henge_node_set_ring_state");
     }
     (void)storage_run(member);
@@ -251,7 +251,7 @@ static void run(struct member *member) {
         }
         woken = storage_run(member);
         if (woken == 0 && (member->poll_due_ns > now_ns || i % 4 == 3)) {
-            require(henge_runtime_poll(member->runtime, now_ns, &member->runtime_due_ns),
+            require(henge_runtime_poll(member->machine.runtime, now_ns, &member->runtime_due_ns),
                     "henge_runtime_poll");
             woken = member->runtime_due_ns <= now_ns ? ALL_SHARDS : 0;
         }

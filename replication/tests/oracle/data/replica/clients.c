@@ -322,9 +322,9 @@ void clients_read_as_primary(struct member *member, uint32_t key) {
     if (!member->is_open || !process_is_polling(member, shard) || !clients_have_few(member, key)) {
         return;
     }
-    henge_reader_begin(member->reader, &view);
+    henge_reader_begin(member->machine.reader, &view);
     const bool is_primary = henge_view_primary(view, hash, NULL) == henge_view_self(view);
-    henge_reader_end(member->reader);
+    henge_reader_end(member->machine.reader);
     if (is_primary) {
         (void)clients_submit(member, shard, key, ACTION_GET, 4 * TICK_MS);
     }

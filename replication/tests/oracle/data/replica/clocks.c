@@ -19,16 +19,16 @@ static uint32_t roll(uint32_t limit) {
 
 static void note_offsets(void) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
-        const int64_t own_ms = world.members[i].clock_ahead_ms;
+        const int64_t own_ms = world.members[i].machine.clock_error_ms;
         highest_ms = own_ms > highest_ms ? own_ms : highest_ms;
     }
 }
 
 static void move_outlier(void) {
     const int64_t size_ms = roll(8) == 0 ? 0 : 1 + roll(1000U << roll(22));
-    outlier->clock_ahead_ms = roll(2) == 0 ? size_ms : -size_ms;
+    outlier->machine.clock_error_ms = roll(2) == 0 ? size_ms : -size_ms;
     tally("faults", outlier->is_open ? "a clock jumps" : "a clock is wrong at the start");
-    trace(outlier, "FAULT its clock is at %" PRId64 " ms", outlier->clock_ahead_ms);
+    trace(outlier, "FAULT its clock is at %" PRId64 " ms", outlier->machine.clock_error_ms);
 }
 
 void clocks_choose(void) {
@@ -48,8 +48,9 @@ void clocks_tick(void) {
         struct member *member = &world.members[roll(world.stores_used)];
         if (outlier != NULL) {
             move_outlier();
-        } else if (member->clock_ahead_ms >= 0) { /* one that a fault has turned back stays there */
-            member->clock_ahead_ms = roll(JUMP_MS_MAX);
+        } else if (member->machine.clock_error_ms >=
+                   0) { /* one that a fault has turned back stays there */
+            member->machine.clock_error_ms = roll(JUMP_MS_MAX);
         }
     }
     note_offsets();
@@ -69,7 +70,7 @@ void clocks_correct(void) {
         return;
     }
     jump_permille = 0;
-    outlier->clock_ahead_ms = 0;
+    outlier->machine.clock_error_ms = 0;
     if (outlier->is_open) {
         trace(outlier, "restarts with the right time");
         member_stop(outlier, STOP_CRASH, world.now_ms);

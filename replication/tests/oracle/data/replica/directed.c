@@ -106,7 +106,7 @@ static void silent_owner(void) {
 }
 
 static void fast_clock(void) {
-    stage.first->clock_ahead_ms = 60000;
+    stage.first->machine.clock_error_ms = 60000;
     stage_execute(stage.first, ACTION_PUT, 0);
     stage_deafen();
     stage_await_successor();

@@ -292,7 +292,7 @@ bool expiry_is_reclaimed(void) {
 
 static void step_clocks(int64_t ms) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
-        world.members[i].clock_ahead_ms += ms;
+        world.members[i].machine.clock_error_ms += ms;
     }
     fire_timers();
 }

@@ -118,9 +118,10 @@ static void turn_clock_back(struct member *member) {
     if (!clocks_may_change(member)) {
         return;
     }
-    member->clock_ahead_ms -= INT64_C(60000) << roll(20);
+    member->machine.clock_error_ms -= INT64_C(60000) << roll(20);
     tally("faults", "restart with a clock that is behind");
-    trace(member, "FAULT restart with its clock at %" PRId64 " s", member->clock_ahead_ms / 1000);
+    trace(member, "FAULT restart with its clock at %" PRId64 " s",
+          member->machine.clock_error_ms / 1000);
     restart_somehow(member);
 }
 

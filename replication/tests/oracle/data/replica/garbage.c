@@ -16,7 +16,7 @@ static struct tombstone {
 static void note_tombstones(void) {
     const struct member *observer = operator_informant();
     const struct henge_view *view;
-    henge_reader_begin(observer->reader, &view);
+    henge_reader_begin(observer->machine.reader, &view);
     for (uint32_t key = 0; key < model.keys; key++) {
         const uint32_t slot = henge_view_primary(view, world.keys[key].hash, NULL);
         const struct host *primary =
@@ -26,7 +26,7 @@ static void note_tombstones(void) {
             tombstones[key] = (struct tombstone){primary, primary->disk[key]};
         }
     }
-    henge_reader_end(observer->reader);
+    henge_reader_end(observer->machine.reader);
 }
 
 static bool remains(uint32_t key) {

@@ -183,7 +183,8 @@ static void lease_released(void) {
         set_rate(i, DIRECTED_PERCENT / 2);
     }
     member_enter(stage.first);
-    require(henge_node_set_health(stage.first->node, HENGE_FAILING), "henge_node_set_health");
+    require(henge_node_set_health(stage.first->machine.node, HENGE_FAILING),
+            "henge_node_set_health");
     world_run(draw(DICE_SCHEDULE, 1300));
     read_for(200);
     const uint64_t epoch = model_status(stage.first).epoch;

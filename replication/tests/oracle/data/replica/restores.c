@@ -61,7 +61,7 @@ void restores_choose(void) {
     replica_settings.tombstones_max = 1 + roll(4);
     shape.without_floors = roll(5) == 0 ? roll(1 << DISKS_MAX) : 0;
     for (uint32_t i = 0; i < STORES_MAX; i++) {
-        world.members[i].clock_ahead_ms = 0;
+        world.members[i].machine.clock_error_ms = 0;
     }
 }
 
@@ -246,7 +246,7 @@ static bool has_condition(const struct member *member, const char *name) {
     size_t count = 0;
     bool is_found = false;
     active[0].size_bytes = sizeof(active[0]);
-    require(henge_conditions_get(member->node, active, HENGE_CONDITIONS_MAX, &count),
+    require(henge_conditions_get(member->machine.node, active, HENGE_CONDITIONS_MAX, &count),
             "henge_conditions_get");
     for (size_t i = 0; i < count; i++) {
         is_found |=

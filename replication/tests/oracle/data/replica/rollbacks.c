@@ -1,6 +1,6 @@
 /* replication/tests/oracle/data/replica/rollbacks.c - see rollbacks.h. */
 #include "replication/tests/oracle/data/replica/rollbacks.h"
-#include "tests/oracle/data/data_dir.h"
+#include "tools/sim/fleet/directories.h"
 #include "tests/oracle/data/directed.h"
 #include "tests/oracle/data/faults.h"
 #include "replication/tests/oracle/data/managed/disks.h"
@@ -46,7 +46,7 @@ static void roll_back(struct member *victim, enum part parts) {
     static struct host latest;
     struct host *host = host_of(victim);
     const struct text path = member_data_dir(world.directory, victim->index);
-    struct saved_file *files = data_dir_save(path.chars);
+    struct saved_file *files = directory_save(path.chars);
     const char *name = parts == PART_BOTH      ? "storage and data_dir rolled back"
                        : parts == PART_STORAGE ? "storage rolled back"
                                                : "data_dir rolled back";
@@ -55,9 +55,9 @@ static void roll_back(struct member *victim, enum part parts) {
     latest = *host;
     disks_roll_back(victim);
     if (parts == PART_STORAGE) {
-        data_dir_restore(path.chars, files);
+        directory_restore(path.chars, files);
     } else {
-        data_dir_discard(files);
+        directory_discard(files);
     }
     if (parts == PART_DATA_DIR) {
         memcpy(host->disk, latest.disk, sizeof(host->disk));

@@ -163,7 +163,7 @@ static void choose_settings(void) {
     }
     for (uint32_t i = 0, is_skewed = directed == NULL && roll(4) == 0 && !clocks_have_outlier();
          i < STORES_MAX && is_skewed; i++) {
-        world.members[i].clock_ahead_ms = roll(SKEW_MS_MAX);
+        world.members[i].machine.clock_error_ms = roll(SKEW_MS_MAX);
     }
     for (uint32_t i = 0, percent = older_is_loaded() ? 25U << roll(3) : 0;
          i < STORES_MAX && percent > 0; i++) {
@@ -416,9 +416,9 @@ static void restart_outdated_members(void) {
     for (uint32_t i = 0; i < STORES_MAX && failures == 0; i++) {
         struct member *member = &world.members[i];
         member->wants_older = false;
-        if (member->is_open && (member->is_older || member->clock_ahead_ms < 0)) {
+        if (member->is_open && (member->is_older || member->machine.clock_error_ms < 0)) {
             trace(member, "restarts with this release and the right time");
-            member->clock_ahead_ms = 0;
+            member->machine.clock_error_ms = 0;
             member_stop(member, STOP_CRASH, world.now_ms);
             managed_settle();
         }

@@ -54,7 +54,7 @@ static bool has_cause(struct member *observer, const char *name, const char *tex
     struct henge_condition_state active[HENGE_CONDITIONS_MAX] = {{.size_bytes = sizeof(active[0])}};
     size_t count = 0;
     member_enter(observer);
-    require(henge_conditions_get(observer->node, active, HENGE_CONDITIONS_MAX, &count),
+    require(henge_conditions_get(observer->machine.node, active, HENGE_CONDITIONS_MAX, &count),
             "henge_conditions_get");
     for (size_t i = 0; i < count; i++) {
         if (strcmp(active[i].name, name) == 0) {
@@ -175,10 +175,10 @@ void distant_member(void) {
 
 static bool is_first_owner(const struct member *member, uint32_t key) {
     const struct henge_view *view;
-    henge_reader_begin(member->reader, &view);
+    henge_reader_begin(member->machine.reader, &view);
     const bool is_first =
         henge_view_primary(view, world.keys[key].hash, NULL) == henge_view_self(view);
-    henge_reader_end(member->reader);
+    henge_reader_end(member->machine.reader);
     return is_first;
 }
 

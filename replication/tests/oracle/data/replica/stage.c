@@ -77,17 +77,17 @@ void stage_plant(const struct member *member, struct copy copy) {
 
 struct member *stage_primary(const struct member *observer) {
     const struct henge_view *view;
-    henge_reader_begin(observer->reader, &view);
+    henge_reader_begin(observer->machine.reader, &view);
     const uint32_t slot = henge_view_primary(view, world.keys[STAGE_KEY].hash, NULL);
     struct member *primary =
         slot != HENGE_NO_SLOT ? &world.members[model_owner_at(view, slot)] : NULL;
-    henge_reader_end(observer->reader);
+    henge_reader_end(observer->machine.reader);
     return primary;
 }
 
 static void set_health(struct member *member, enum henge_health health) {
     member_enter(member);
-    require(henge_node_set_health(member->node, health), "henge_node_set_health");
+    require(henge_node_set_health(member->machine.node, health), "henge_node_set_health");
 }
 
 void stage_deafen(void) {
@@ -186,12 +186,12 @@ static void cast(void) {
     const struct member *observer = &world.members[0];
     const struct henge_view *view;
     struct henge_route route;
-    henge_reader_begin(observer->reader, &view);
+    henge_reader_begin(observer->machine.reader, &view);
     require(henge_view_route(view, world.keys[STAGE_KEY].hash, 3, &route), "henge_view_route");
     stage.first = &world.members[model_owner_at(view, route.owners[0].slot)];
     stage.second = &world.members[model_owner_at(view, route.owners[1].slot)];
     stage.third = &world.members[model_owner_at(view, route.owners[2].slot)];
-    henge_reader_end(observer->reader);
+    henge_reader_end(observer->machine.reader);
     for (uint32_t i = 0; i < world.stores_used; i++) {
         stage.outsider =
             stage_is_owner(&world.members[i], observer) ? stage.outsider : &world.members[i];

@@ -18,7 +18,7 @@ struct cache {
     struct henge_storage_state state;
 };
 
-struct engine {
+struct shard_storage {
     uint32_t member, shard, shards;
     bool is_writing, is_syncing;
     bool is_sync_spoiled; /* what it covers has been rolled back */
@@ -27,7 +27,7 @@ struct engine {
 
 struct pending {
     struct henge_storage_call *call;
-    struct engine *engine;
+    struct shard_storage *engine;
     enum call_kind kind;
     enum henge_status status;
     bool has_effect; /* yet to come */
@@ -39,7 +39,7 @@ struct pending {
 struct device {
     uint32_t disk_changes; /* to which the caches belong */
     bool is_synchronous;
-    struct engine engines[SHARDS_MAX];
+    struct shard_storage engines[SHARDS_MAX];
     struct copy cached[KEYS_MAX], syncing[KEYS_MAX];
     uint64_t busy_until_us;
     uint32_t count;
@@ -60,7 +60,7 @@ static bool chance(uint32_t percent) {
     return draw_chance(DICE_APPLICATION, percent);
 }
 
-static uint32_t key_of(const struct engine *engine, const struct henge_record *record) {
+static uint32_t key_of(const struct shard_storage *engine, const struct henge_record *record) {
     const uint32_t key = key_decode(record->key, record->key_bytes);
     if (record->hash != world.keys[key].hash ||
         henge_shard_of(record->hash, engine->shards) != engine->shard) {
@@ -72,17 +72,17 @@ static uint32_t key_of(const struct engine *engine, const struct henge_record *r
 
 /* --- The cache --- */
 
-static struct copy look_up(const struct engine *engine, uint32_t key) {
+static struct copy look_up(const struct shard_storage *engine, uint32_t key) {
     return key_set_has(&engine->cache.keys, key) ? devices[engine->member].cached[key]
                                                  : model.hosts[engine->member].disk[key];
 }
 
-static void put_in_cache(struct engine *engine, uint32_t key, struct copy copy) {
+static void put_in_cache(struct shard_storage *engine, uint32_t key, struct copy copy) {
     devices[engine->member].cached[key] = copy;
     key_set_add(&engine->cache.keys, key);
 }
 
-static void trace_copy(const struct engine *engine, uint32_t key, const char *verb,
+static void trace_copy(const struct shard_storage *engine, uint32_t key, const char *verb,
                        struct copy copy) {
     if (key == tracing.key) {
         trace(&world.members[engine->member], "%s value %u, version %u.%" PRIu64, verb, copy.value,
@@ -90,8 +90,8 @@ static void trace_copy(const struct engine *engine, uint32_t key, const char *ve
     }
 }
 
-static void flush(const struct engine *engine, const struct cache *cache, const struct copy *copies,
-                  uint32_t percent) {
+static void flush(const struct shard_storage *engine, const struct cache *cache,
+                  const struct copy *copies, uint32_t percent) {
     struct host *host = &model.hosts[engine->member];
     KEY_SET_FOR_EACH(key, &cache->keys) {
         host->disk[key] = percent == 100 || chance(percent) ? copies[key] : host->disk[key];
@@ -102,14 +102,14 @@ static void flush(const struct engine *engine, const struct cache *cache, const 
     }
 }
 
-static void roll_back(struct engine *engine) {
+static void roll_back(struct shard_storage *engine) {
     flush(engine, &engine->cache, devices[engine->member].cached, 25);
     engine->cache.keys = (struct key_set){0};
     engine->cache.has_state = false;
     engine->is_sync_spoiled = true;
 }
 
-static void sync_cache(struct engine *engine) {
+static void sync_cache(struct shard_storage *engine) {
     const struct device *device = &devices[engine->member];
     flush(engine, &engine->syncing, device->syncing, 100);
     KEY_SET_FOR_EACH(key, &engine->syncing.keys) {
@@ -129,7 +129,7 @@ static uint64_t bytes_of(struct copy copy) {
 }
 
 uint64_t storage_stored_bytes(const struct member *member) {
-    const struct engine *engines = devices[member->index].engines;
+    const struct shard_storage *engines = devices[member->index].engines;
     uint64_t bytes = 0;
     for (uint32_t key = 0; key < model.keys; key++) {
         bytes +=
@@ -176,7 +176,7 @@ static bool report_damage(const struct pending *pending, uint32_t key) {
 }
 
 static void discard_keys(const struct pending *pending) {
-    struct engine *engine = pending->engine;
+    struct shard_storage *engine = pending->engine;
     for (uint32_t key = 0; key < model.keys; key++) {
         const uint64_t hash = world.keys[key].hash;
         if (hash >= pending->first && hash <= pending->last &&
@@ -208,7 +208,7 @@ static bool yield(const struct pending *pending, uint32_t key) {
 }
 
 static void scan_keys(const struct pending *pending) {
-    const struct engine *engine = pending->engine;
+    const struct shard_storage *engine = pending->engine;
     uint32_t keys[KEYS_MAX];
     const uint32_t count = keys_scanned(pending->first, pending->last, pending->argument, keys);
     for (uint32_t i = 0; i < count; i++) {
@@ -219,7 +219,8 @@ static void scan_keys(const struct pending *pending) {
     }
 }
 
-static void write_record(struct engine *engine, const struct henge_record *record, bool is_merge) {
+static void write_record(struct shard_storage *engine, const struct henge_record *record,
+                         bool is_merge) {
     const uint32_t key = key_of(engine, record);
     const struct copy stored = look_up(engine, key);
     struct copy copy = {.epoch = record->version.high, .counter = record->version.low};
@@ -253,7 +254,7 @@ static void write_record(struct engine *engine, const struct henge_record *recor
 
 /* A call that fails may have had part of its effect. */
 static void take_effect(struct pending *pending) {
-    struct engine *engine = pending->engine;
+    struct shard_storage *engine = pending->engine;
     const struct henge_record *records = pending->argument;
     const bool is_ok = pending->status == HENGE_OK;
     pending->has_effect = false;
@@ -292,7 +293,7 @@ static void take_effect(struct pending *pending) {
 }
 
 static void complete(const struct pending *pending) {
-    struct engine *engine = pending->engine;
+    struct shard_storage *engine = pending->engine;
     if (pending->kind >= CALL_MERGE) {
         *(pending->kind == CALL_SYNC ? &engine->is_syncing : &engine->is_writing) = false;
         if (pending->status != HENGE_OK && chance(70)) {
@@ -350,7 +351,7 @@ static uint64_t enqueue(struct device *device, const struct pending *pending) {
 }
 
 static void begin(struct pending pending) {
-    struct engine *engine = pending.engine;
+    struct shard_storage *engine = pending.engine;
     struct device *device = &devices[engine->member];
     const struct storage_faults *faults = &storage_faults[engine->member];
     if (pending.kind >= CALL_MERGE) {
@@ -421,7 +422,7 @@ uint32_t storage_postpone(const struct member *member, enum call_kind kind, uint
 }
 
 bool storage_is_dirty(const struct member *member, uint32_t key) {
-    const struct engine *engines = devices[member->index].engines;
+    const struct shard_storage *engines = devices[member->index].engines;
     const uint32_t shard = henge_shard_of(world.keys[key].hash, engines->shards);
     return key_set_has(&engines[shard].cache.keys, key);
 }
@@ -439,7 +440,7 @@ void storage_fail_syncs(const struct member *member) {
 
 void storage_lose_syncs(const struct member *member) {
     for (uint32_t i = 0; i < SHARDS_MAX; i++) {
-        struct engine *engine = &devices[member->index].engines[i];
+        struct shard_storage *engine = &devices[member->index].engines[i];
         if (engine->is_syncing) {
             roll_back(engine);
         }
@@ -490,7 +491,7 @@ static void save(void *engine, struct henge_storage_call *call,
 }
 
 static void synchronize(void *context, struct henge_storage_call *call) {
-    struct engine *engine = context;
+    struct shard_storage *engine = context;
     struct device *device = &devices[engine->member];
     engine->syncing = engine->cache;
     KEY_SET_FOR_EACH(key, &engine->cache.keys) {
@@ -510,8 +511,8 @@ void storage_open(const struct member *member, uint32_t shards,
     }
     device->is_synchronous = chance(25);
     for (uint32_t i = 0; i < shards; i++) {
-        struct engine *engine = &device->engines[i];
-        *engine = (struct engine){member->index, i, shards, .cache = engine->cache};
+        struct shard_storage *engine = &device->engines[i];
+        *engine = (struct shard_storage){member->index, i, shards, .cache = engine->cache};
         storages_out[i] = (struct henge_storage){
             .size_bytes = sizeof(storages_out[i]),
             .context = engine,
@@ -545,7 +546,7 @@ void storage_expose(uint32_t key, uint32_t value) {
 }
 
 struct copy storage_visible(const struct member *member, uint32_t key) {
-    const struct engine *engines = devices[member->index].engines;
+    const struct shard_storage *engines = devices[member->index].engines;
     return look_up(&engines[henge_shard_of(world.keys[key].hash, engines->shards)], key);
 }
 

@@ -1,7 +1,7 @@
-/* tools/sim/history/fleet/inspection.h - what a history needs to know about a node that the public
+/* tools/sim/history/cluster/inspection.h - what a history needs to know about a node that the public
  * API does not show. No other file of a history looks inside a node. Call these between polls. */
-#ifndef TOOLS_SIM_HISTORY_FLEET_INSPECTION_H
-#define TOOLS_SIM_HISTORY_FLEET_INSPECTION_H
+#ifndef TOOLS_SIM_HISTORY_CLUSTER_INSPECTION_H
+#define TOOLS_SIM_HISTORY_CLUSTER_INSPECTION_H
 
 #include "henge/henge.h"
 #include "henge/transfers.h"

@@ -1,5 +1,5 @@
-/* tools/sim/history/fleet/member_files.c - see member_files.h. */
-#include "tools/sim/history/fleet/member_files.h"
+/* tools/sim/history/cluster/member_files.c - see member_files.h. */
+#include "tools/sim/history/cluster/member_files.h"
 #include "admin/events/known_members.h"
 #include "base/assert.h"
 #include <stdio.h>

@@ -1,6 +1,5 @@
-/* tools/sim/history/store/requests.c - see requests.h. */
-#include "tools/sim/history/store/requests.h"
-#include "base/hash.h"
+/* tools/sim/fleet/requests.c - see requests.h. */
+#include "tools/sim/fleet/requests.h"
 #include <inttypes.h>
 #include <string.h>
 
@@ -10,8 +9,27 @@ struct replicas {
     struct replica {
         struct engine *engine;
         bool is_current, is_next;
-    } all[2 * STORE_REPLICAS];
+    } all[2 * HENGE_ROUTE_OWNERS_MAX];
 };
+
+static uint64_t hash_of(const struct engine *engine, uint32_t key) {
+    return engine->options.keys->hashes[key];
+}
+
+static uint32_t quorum_of(const struct engine *engine) {
+    return (engine->options.keys->replicas / 2) + 1;
+}
+
+/* Puts one of the transfers' questions for worker threads. */
+static bool ask(const struct engine *engine, uint32_t key,
+                typeof(henge_transfers_view_has) *question) {
+    const struct henge_view *view;
+    const uint64_t hash = hash_of(engine, key);
+    henge_reader_begin(engine->machine->reader, &view);
+    const bool answer = question(engine->transfers, view, hash - 1, hash);
+    henge_reader_end(engine->machine->reader);
+    return answer;
+}
 
 static struct replicas replicas_of(const struct engine *via, uint32_t key) {
     struct replicas found = {.count = 0};
@@ -21,7 +39,7 @@ static struct replicas replicas_of(const struct engine *via, uint32_t key) {
     /* As in the example, a member coordinates requests whatever the state of its own disk. */
     const bool has_route =
         engine_answers(via) && henge_transfers_sees_majority(via->transfers) &&
-        henge_view_route(view, key_hash(key), STORE_REPLICAS, &route) == HENGE_OK;
+        henge_view_route(view, hash_of(via, key), via->options.keys->replicas, &route) == HENGE_OK;
     for (uint32_t i = 0; has_route && i < route.owners_count + route.pending_count; i++) {
         const bool is_current = i < route.owners_count;
         const uint32_t slot =
@@ -41,9 +59,7 @@ static struct replicas replicas_of(const struct engine *via, uint32_t key) {
 static uint64_t rings_of(const struct engine *engine) {
     const struct henge_view *view;
     henge_reader_begin(engine->machine->reader, &view);
-    const uint64_t rings =
-        hash64_pair(henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_CURRENT)),
-                    henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_NEXT)));
+    const uint64_t rings = henge_view_rings_fingerprint(view, nullptr);
     henge_reader_end(engine->machine->reader);
     return rings;
 }
@@ -56,11 +72,11 @@ bool request_write(const struct engine *via, uint32_t key, struct row change, ui
         if ((lost >> i & 1) == 0 && !replica->engine->is_hung &&
             rings_of(replica->engine) == rings_of(via)) {
             engine_merge(replica->engine, key, change);
-            current += replica->is_current && engine_has(replica->engine, key);
+            current += replica->is_current && ask(replica->engine, key, henge_transfers_view_has);
             next += replica->is_next;
         }
     }
-    return current >= STORE_QUORUM && next >= STORE_QUORUM;
+    return current >= quorum_of(via) && next >= quorum_of(via);
 }
 
 /* A current owner answers only where it is complete, and a pending one always does. */
@@ -71,7 +87,7 @@ static struct replicas answering(const struct engine *via, uint32_t key) {
     for (uint32_t i = 0; i < replicas.count; i++) {
         const struct replica *replica = &replicas.all[i];
         if (rings_of(replica->engine) == rings &&
-            (!replica->is_current || engine_has(replica->engine, key))) {
+            (!replica->is_current || ask(replica->engine, key, henge_transfers_view_has))) {
             found.all[found.count++] = *replica;
         }
     }
@@ -92,7 +108,7 @@ bool request_read(const struct engine *via, uint32_t key, struct answer *answer_
                 next += replicas.all[i].is_next;
             }
         }
-        if (current >= STORE_QUORUM && next >= STORE_QUORUM) {
+        if (current >= quorum_of(via) && next >= quorum_of(via)) {
             has_quorum = true;
             answer_out->always &= merged.records;
             answer_out->sometimes |= merged.records;
@@ -101,22 +117,22 @@ bool request_read(const struct engine *via, uint32_t key, struct answer *answer_
     return has_quorum;
 }
 
-static bool is_settled(const struct engine *engine, uint32_t key) {
-    const struct henge_view *view;
-    const uint64_t hash = key_hash(key);
-    henge_reader_begin(engine->machine->reader, &view);
-    const bool result = henge_transfers_view_is_settled(engine->transfers, view, hash - 1, hash);
-    henge_reader_end(engine->machine->reader);
-    return result;
+const struct engine *request_replica(const struct engine *via, uint32_t key, uint32_t position) {
+    const struct replicas replicas = replicas_of(via, key);
+    return position < replicas.count ? replicas.all[position].engine : nullptr;
+}
+
+bool request_is_settled(const struct engine *via, uint32_t key) {
+    return ask(via, key, henge_transfers_view_is_settled);
 }
 
 uint64_t request_collect(const struct engine *via, uint32_t key, bool guesses) {
     const uint64_t tombstones = via->rows[key].tombstones;
-    if (tombstones == 0 || !(guesses || is_settled(via, key))) {
+    if (tombstones == 0 || !(guesses || request_is_settled(via, key))) {
         return 0;
     }
     const struct replicas replicas = replicas_of(via, key);
-    bool is_confirmed = replicas.count == STORE_REPLICAS;
+    bool is_confirmed = replicas.count == via->options.keys->replicas;
     for (uint32_t i = 0; i < replicas.count; i++) {
         const struct replica *replica = &replicas.all[i];
         is_confirmed &= replica->is_current && replica->is_next && !replica->engine->is_hung &&
@@ -139,7 +155,7 @@ bool request_has_quorum(const struct engine *via, uint32_t key) {
             next += replicas.all[i].is_next;
         }
     }
-    return current >= STORE_QUORUM && next >= STORE_QUORUM;
+    return current >= quorum_of(via) && next >= quorum_of(via);
 }
 
 void request_explain(const struct engine *via, uint32_t key, char *text, size_t bytes) {

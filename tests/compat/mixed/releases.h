@@ -1,7 +1,7 @@
-/* tests/compat/mixed/fleet.h - a cluster in simulated time, whose hosts run this build or the
+/* tests/compat/mixed/releases.h - a fleet whose hosts run this build or the
  * library that $RELEASED_LIBRARY names. A set of hosts has one bit for each. One thread. */
-#ifndef TESTS_COMPAT_MIXED_FLEET_H
-#define TESTS_COMPAT_MIXED_FLEET_H
+#ifndef TESTS_COMPAT_MIXED_RELEASES_H
+#define TESTS_COMPAT_MIXED_RELEASES_H
 
 #include <stdint.h>
 
@@ -11,32 +11,32 @@
 #define MINUTE (60 * SECOND)
 
 /* The hosts of `upgraded` run this build. Every host has a data_dir. */
-void fleet_begin(unsigned upgraded, uint64_t seed);
-void fleet_end(void);
+void mixed_begin(unsigned upgraded, uint64_t seed);
+void mixed_end(void);
 /* Sets an option for every later start. The strings must stay valid. */
-void fleet_set(const char *key, const char *value);
+void mixed_set(const char *key, const char *value);
 /* Every host that starts later runs a quorum store without data, which the first initializes. */
-void fleet_use_stores(void);
+void mixed_use_stores(void);
 /* The fetches of exactly these hosts do not arrive. Those that have begun never do. */
-void fleet_stall_fetches(unsigned set);
+void mixed_stall_fetches(unsigned set);
 /* These hosts run this build from their next start. */
-void fleet_upgrade(unsigned set);
-void fleet_run(uint64_t ms);
+void mixed_upgrade(unsigned set);
+void mixed_run(uint64_t ms);
 
 /* Starts each host, and lets it join through `seed`. */
-void fleet_start(unsigned set, int seed);
-void fleet_join(int host, int seed);
-void fleet_crash(unsigned set);
+void mixed_start(unsigned set, int seed);
+void mixed_join(int host, int seed);
+void mixed_crash(unsigned set);
 /* Hosts reach each other only on the same side. All start on side 0. */
-void fleet_move(unsigned set, int side);
+void mixed_move(unsigned set, int side);
 
-unsigned fleet_with_majority(void);
+unsigned mixed_with_majority(void);
 /* The hosts on which any range is settled. */
-unsigned fleet_with_settled_range(void);
+unsigned mixed_with_settled_range(void);
 /* The members of this host's current ring. */
-unsigned fleet_ring_on(int host);
-unsigned fleet_next_ring_on(int host);
+unsigned mixed_ring_on(int host);
+unsigned mixed_next_ring_on(int host);
 /* Every host of the set misses exactly these owners. */
-void fleet_expect_missing(unsigned set, unsigned missing);
+void mixed_expect_missing(unsigned set, unsigned missing);
 
 #endif

@@ -1,7 +1,7 @@
-/* tools/sim/history/fleet/member_files.h - NAME.members and NAME.former, which henged keeps in
+/* tools/sim/history/cluster/member_files.h - NAME.members and NAME.former, which henged keeps in
  * addition to the library's files. This calls henged's own code, in the order of admin/server.c. */
-#ifndef TOOLS_SIM_HISTORY_FLEET_MEMBER_FILES_H
-#define TOOLS_SIM_HISTORY_FLEET_MEMBER_FILES_H
+#ifndef TOOLS_SIM_HISTORY_CLUSTER_MEMBER_FILES_H
+#define TOOLS_SIM_HISTORY_CLUSTER_MEMBER_FILES_H
 
 #include "henge/henge.h"
 

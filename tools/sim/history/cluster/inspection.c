@@ -1,5 +1,5 @@
-/* tools/sim/history/fleet/inspection.c - see inspection.h. */
-#include "tools/sim/history/fleet/inspection.h"
+/* tools/sim/history/cluster/inspection.c - see inspection.h. */
+#include "tools/sim/history/cluster/inspection.h"
 #include "base/hash.h"
 #include "core/runtime/runtime_internal.h"
 #include "membership/membership.h"

@@ -1,9 +1,9 @@
-/* tools/sim/history/store/requests.h - quorum reads and writes, by the rules under "Quorums"
+/* tools/sim/fleet/requests.h - quorum reads and writes, by the rules under "Quorums"
  * in docs/storage-engines.md. `via` is the engine that coordinates. A request takes no time. */
-#ifndef TOOLS_SIM_HISTORY_STORE_REQUESTS_H
-#define TOOLS_SIM_HISTORY_STORE_REQUESTS_H
+#ifndef TOOLS_SIM_FLEET_REQUESTS_H
+#define TOOLS_SIM_FLEET_REQUESTS_H
 
-#include "tools/sim/history/store/engine.h"
+#include "tools/sim/fleet/engine.h"
 
 /* What a read returns depends on which quorum answers first. */
 struct answer {
@@ -15,8 +15,12 @@ struct answer {
 bool request_write(const struct engine *via, uint32_t key, struct row change, uint32_t lost);
 /* Returns false without a quorum. */
 bool request_read(const struct engine *via, uint32_t key, struct answer *answer_out);
-/* Stores via's tombstones of the key on all owners and then drops them, if the transfers say that
- * no old data can come back, or if it `guesses` so. Returns the dropped ones. */
+/* Returns the serving owner at this position of the route, or null. */
+const struct engine *request_replica(const struct engine *via, uint32_t key, uint32_t position);
+/* Whether the transfers say that no old version of the key can come back. */
+bool request_is_settled(const struct engine *via, uint32_t key);
+/* Stores via's tombstones of the key on all owners and then drops them, if the key is settled, or
+ * if it `guesses` so. Returns the dropped ones. */
 uint64_t request_collect(const struct engine *via, uint32_t key, bool guesses);
 /* Whether the key has a quorum of writable owners in both of via's rings, of which those in the
  * current ring are complete. Unlike a request, this ignores whether they have seen these rings. */
