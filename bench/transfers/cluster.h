@@ -1,7 +1,7 @@
 /* bench/transfers/cluster.h - the simulated cluster, of which there is one at a time.
  *
- * It is a fleet with one runtime, so a packet takes no time, and a fetch takes one tick. Member i is
- * in zone i % 3, and the first three are the seeds. One thread. */
+ * It is a fleet with one runtime, so a packet takes no time, and a fetch takes one tick. Member i
+ * is in zone i % 3, and the first three are the seeds. One thread. */
 #ifndef BENCH_TRANSFERS_CLUSTER_H
 #define BENCH_TRANSFERS_CLUSTER_H
 

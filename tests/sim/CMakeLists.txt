@@ -80,7 +80,8 @@ if(TARGET mutant_protocol)
     henge_sim_test(history_mutants TIER ci SOURCES history_mutants.c LINK sim_history)
     add_library(mutant_transfers OBJECT EXCLUDE_FROM_ALL)
     henge_link_mutants(mutant_transfers transfers)
-    target_sources(mutant_transfers PRIVATE ${PROJECT_SOURCE_DIR}/membership/owners/vote_release.c)
+    target_sources(mutant_transfers PRIVATE ${PROJECT_SOURCE_DIR}/membership/owners/vote_release.c
+        ${PROJECT_SOURCE_DIR}/membership/protocol/lifecycle/store_check.c)
     target_compile_definitions(mutant_transfers PUBLIC HENGE_MUTANTS=1)
     target_link_libraries(history_mutants PRIVATE mutant_transfers)
     set_target_properties(history_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
@@ -92,7 +93,7 @@ foreach(name restart-in-outage replaced-long-ago many-replacements evicted-disk 
         cold-eviction empty-group unanswered superseded lost-in-drain too-many-depart hung-disk
         cancelled-drain grown-minority dead-joiner retired-voter rolled-back renamed-disk
         misplaced-data unmounted two-empty copied-settings early-clock restored-database
-        hung-minority paused thin-links slow-gossip)
+        two-stores hung-minority paused thin-links slow-gossip)
     henge_sim_test(sim_quorum_${name} TIER ci SANITIZED long
         PROGRAM henge_sim ARGUMENTS --history --store --quorum all --scenario ${name} --seeds 2)
 endforeach()

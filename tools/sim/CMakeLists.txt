@@ -73,7 +73,8 @@ add_library(sim_history STATIC
     history/directed_quorum.c history/store/copies.c history/store/former_members.c
     history/store/departures.c history/store/empty_servers.c history/store/growth.c history/store/outages.c
     history/store/repairs.c history/store/store.c
-    history/store/mounts.c history/store/stalls.c history/store/wrong_disks.c
+    history/store/mounts.c history/store/other_store.c history/store/stalls.c
+    history/store/wrong_disks.c
     history/operator/episodes.c history/operator/maintenance.c
     history/judge/checks.c history/judge/judge.c
     history/cluster/actions.c history/cluster/cluster.c history/cluster/daemon.c

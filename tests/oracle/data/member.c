@@ -38,6 +38,7 @@ void member_add(uint32_t index, uint64_t delay_ms) {
     member->start_ms = world.now_ms + delay_ms;
     snprintf(member->name, sizeof(member->name), "%c%u", is_client(member) ? 'c' : 'm',
              index % MEMBERS_MAX);
+    memcpy(member->machine.name, member->name, sizeof(member->name));
     if (!is_client(member)) {
         member->weight = 1;
         member->is_empty = world_keeps_quorums();

@@ -38,7 +38,7 @@ void world_destroy(struct world *world) {
 
 /* --- Judging the events --- */
 
-/* Returns how many running stores, other than `except`, have the key's rarest acknowledged write. */
+/* Returns how many running stores but `except` have the key's rarest acknowledged write. */
 static uint32_t copies_of(const struct world *world, uint32_t key, const struct store *except) {
     uint32_t fewest = WORLD_STORES;
     for (uint64_t left = world->acknowledged[key]; left != 0; left &= left - 1) {

@@ -6,6 +6,7 @@
 #include "services/transfers/verify.h"
 #include <poll.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { RETRY_MS = 500, EVENTS_MAX = 100000 };
 
@@ -106,8 +107,8 @@ struct engine *engine_reach(const struct engine *from, const struct henge_view *
         return nullptr;
     }
     const struct machine *machine = machine_reach(from->machine, &member.address);
-    return machine != nullptr && engine_answers(machine->application) ? machine->application
-                                                                      : nullptr;
+    const bool is_meant = machine != nullptr && strcmp(machine->name, member.name) == 0;
+    return is_meant && engine_answers(machine->application) ? machine->application : nullptr;
 }
 
 static uint64_t after_copying(struct engine *engine) {

@@ -5,6 +5,7 @@
 #include "tools/sim/history/store/empty_servers.h"
 #include "tools/sim/history/store/former_members.h"
 #include "tools/sim/history/store/mounts.h"
+#include "tools/sim/history/store/other_store.h"
 #include "tools/sim/history/store/outages.h"
 #include "tools/sim/history/store/repairs.h"
 #include "tools/sim/history/store/stalls.h"
@@ -63,6 +64,7 @@ const struct script directed_quorum_scripts[] = {
     {"copied-settings", STORE_SHAPE(3), outage_copy_settings},
     {"early-clock", STORE_SHAPE(3), outage_replace_in_the_past},
     {"restored-database", STORE_SHAPE(3), outage_restore_database},
+    {"two-stores", STORE_SHAPE(3), outage_meet_other_store},
     {"hung-minority", STORE_SHAPE(5), outage_hang_minority},
     {"paused", STORE_SHAPE(3), outage_pause},
     {"thin-links", STORE_SHAPE(5), outage_on_thin_links},

@@ -1,5 +1,6 @@
-/* tools/sim/history/cluster/inspection.h - what a history needs to know about a node that the public
- * API does not show. No other file of a history looks inside a node. Call these between polls. */
+/* tools/sim/history/cluster/inspection.h - what a history needs to know about a node that the
+ * public API does not show. No other file of a history looks inside a node. Call these between
+ * polls. */
 #ifndef TOOLS_SIM_HISTORY_CLUSTER_INSPECTION_H
 #define TOOLS_SIM_HISTORY_CLUSTER_INSPECTION_H
 

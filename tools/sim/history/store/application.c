@@ -74,7 +74,8 @@ static void open_transfers(struct application *application) {
                                                     .has_quorum_writes =
                                                         application->options.declares_quorum,
                                                     .is_restored = is_restored,
-                                                    .data_version = application->database.version, .data_id = application->database.id};
+                                                    .data_version = application->database.version,
+                                                    .data_id = application->database.id};
     const enum henge_status status = engine_open(&application->engine, options);
     ASSERT(status == HENGE_OK || status == HENGE_CONFLICT ||
            (status == HENGE_INVALID && server_on(machine)->wrong_data_dir != nullptr));
@@ -125,8 +126,9 @@ uint64_t application_poll(struct machine *machine) {
 void application_start(struct machine *machine, struct engine_options engine_options,
                        struct application_options options) {
     struct application *application = sim_zeroed(1, sizeof(*application));
-    *application =
-        (struct application){.options = options, .database = {.id = engine_options.seed | 1, .version = 1}, .open_ns = TIME_NEVER};
+    *application = (struct application){.options = options,
+                                        .database = {.id = engine_options.seed | 1, .version = 1},
+                                        .open_ns = TIME_NEVER};
     application->is_new = !load_database(machine, &application->database);
     engine_options.rows = application->database.rows;
     engine_init(&application->engine, machine, &engine_options);

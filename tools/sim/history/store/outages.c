@@ -6,6 +6,7 @@
 #include "tools/sim/history/store/empty_servers.h"
 #include "tools/sim/history/store/former_members.h"
 #include "tools/sim/history/store/mounts.h"
+#include "tools/sim/history/store/other_store.h"
 #include "tools/sim/history/store/procedures.h"
 #include "tools/sim/history/store/repairs.h"
 #include "tools/sim/history/store/stalls.h"
@@ -247,6 +248,7 @@ static const struct outage {
                {outage_empty_two, 6, 3, CLUSTER_MEMBERS_MAX},
                {outage_copy_settings, 4, 3, CLUSTER_MEMBERS_MAX},
                {outage_replace_in_the_past, 4, 3, CLUSTER_MEMBERS_MAX},
+               {outage_meet_other_store, 4, 3, CLUSTER_MEMBERS_MAX},
                {outage_hang_minority, 5, 5, CLUSTER_MEMBERS_MAX},
                {outage_pause, 5, 3, CLUSTER_MEMBERS_MAX},
                {outage_restart_all, 4, 3, CLUSTER_MEMBERS_MAX},

@@ -218,12 +218,15 @@ void store_judge_quorums(struct store *store) {
     }
 }
 
-/* Returns NULL if the process that is drawn is suspended. */
+/* Returns NULL if the process is suspended, or belongs to another store. */
+static const struct engine *coordinator_on(struct machine *machine) {
+    const bool is_ours = server_on(machine)->fate != FATE_FOREIGN;
+    return machine->state == MACHINE_RUNNING && is_ours ? machine->application : NULL;
+}
+
 static const struct engine *any_engine(struct store *store) {
     const struct fleet *fleet = &store->cluster->fleet;
-    const struct machine *via =
-        fleet->processes[random_below(&store->random, fleet->processes_count)];
-    return via->state == MACHINE_RUNNING ? via->application : NULL;
+    return coordinator_on(fleet->processes[random_below(&store->random, fleet->processes_count)]);
 }
 
 static void run_quorum_clients(struct store *store) {
@@ -247,12 +250,13 @@ static void run_clients(struct store *store) {
     const struct fleet *fleet = &store->cluster->fleet;
     struct random *random = &store->random;
     for (uint32_t i = 0; i < fleet->processes_count; i++) {
-        const struct machine *machine = fleet->processes[i];
-        if (machine->state != MACHINE_RUNNING || !engine_answers(machine->application)) {
+        struct machine *machine = fleet->processes[i];
+        if (!engine_answers(coordinator_on(machine))) {
             continue;
         }
         (void)read_key(store, machine->application, between(random, 0, STORE_KEYS - 1));
-        if (store->pinned_owners != 0 && machine->side == 0) {
+        if (store->pinned_owners != 0 && machine->side == 0 &&
+            engine_is_open(machine->application)) {
             judge_owners(store, machine);
         }
     }
@@ -423,9 +427,8 @@ void store_init(struct store *store, struct cluster *cluster) {
     cluster->fleet.options.tick = tick;
 }
 
-static void initialize(struct store *store) {
+void store_initialize(struct store *store, struct server *server) {
     struct cluster *cluster = store->cluster;
-    struct server *server = any_member(cluster);
     for (uint32_t i = 0; i < STORE_PATIENCE && !engine_is_open(engine_of(server)); i++) {
         cluster_wait(cluster, 1);
     }
@@ -440,7 +443,7 @@ static void initialize(struct store *store) {
 void store_found(struct store *store) {
     cluster_note(store->cluster, "each step of a fetch takes up to %u ms", store->fetch_ms);
     act_found(store->cluster);
-    initialize(store);
+    store_initialize(store, any_member(store->cluster));
     store_settle(store);
     while (store->writes_sent < STORE_KEYS) {
         write_next(store, engine_of(store->cluster->servers[0]), 0);

@@ -50,6 +50,8 @@ struct store {
 
 /* Call this before any server starts. The store must outlive the cluster's last wait. */
 void store_init(struct store *store, struct cluster *cluster);
+/* Runs `henge init` there, once its store is open. */
+void store_initialize(struct store *store, struct server *server);
 /* Starts the cluster, initializes the store, writes every key, and starts the clients. */
 void store_found(struct store *store);
 /* Whether the values have bits left for the writes of another procedure. */
