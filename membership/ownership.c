@@ -66,7 +66,7 @@ void membership_owners_changed(struct membership *membership, bool is_placed) {
 void membership_back_transfers(struct membership *membership, bool is_restored) {
     membership->state.awaits_store = false;
     membership->state.stores.is_copy |= is_restored;
-    membership->store_check.is_restored |= is_restored;
+    membership->store_check.may_move |= is_restored;
     owners_back_transfers(membership->owners);
 }
 

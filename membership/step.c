@@ -94,6 +94,25 @@ static void renew_generation(struct membership *membership) {
     }
 }
 
+static void step_stores(struct membership *membership) {
+    struct node_state *state = &membership->state;
+    /* The members that it has met so far have no store, and may be about to adopt another. */
+    if (store_check_step(&membership->store_check, state, &membership->join) &&
+        state->table.live_count > 0) {
+        (void)own_record_raise_generation(membership, member_generation(member_own(state)));
+    }
+    /* A store that has been converted to a managed topology creates no transfers any more. */
+    if (membership_topology(membership) != NULL) {
+        state->awaits_store = state->stores.is_restorable = false;
+    }
+    /* Once a copy misses no member, its saved peers are the last addresses of the original. */
+    if (state->stores.is_copy && owners_are_informed(membership->owners) &&
+        state->table.statuses[HENGE_DEAD] == 0 && missing_count(&state->owners->missing) == 0) {
+        partition_healing_forget_all(&membership->partition_healing);
+        state->stores.is_copy = false;
+    }
+}
+
 static void step_join(struct membership *membership) {
     struct node_state *state = &membership->state;
     struct join *join = &membership->join;
@@ -131,21 +150,10 @@ static void step_names(struct membership *membership) {
     }
 }
 
-/* Once a copy misses no member, its saved peers are the last addresses of the original. */
-static void detach_copy(struct membership *membership) {
-    struct node_state *state = &membership->state;
-    if (state->stores.is_copy && owners_are_informed(membership->owners) &&
-        state->table.statuses[HENGE_DEAD] == 0 && missing_count(&state->owners->missing) == 0) {
-        partition_healing_forget_all(&membership->partition_healing);
-        state->stores.is_copy = false;
-    }
-}
-
 static void heal_partitions(struct membership *membership) {
     struct node_state *state = &membership->state;
     const struct seeds *seeds = &membership->join.seeds;
     struct healing_contact contact;
-    detach_copy(membership);
     while (partition_healing_next(&membership->partition_healing, state, seeds, &contact)) {
         if (contact.death.liveness.generation != 0) {
             (void)message_send_update(state, &contact.death, &contact.address);
@@ -182,7 +190,7 @@ void membership_step(struct membership *membership, uint64_t now_ns, uint64_t wa
     }
     forget_members(membership);
     own_record_step(membership);
-    store_check_step(&membership->store_check, state, &membership->join);
+    step_stores(membership);
     step_join(membership);
     leave_step(&membership->leave, state);
     eviction_notice_step(&membership->eviction_notice, state);

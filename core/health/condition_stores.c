@@ -29,9 +29,10 @@ void stores_differ_describe(const struct henge_node *node, struct henge_conditio
                     "%s belongs to the store %" PRIx64 ", but the store %" PRIx64
                     ", which began separately, is at %s; they stay apart, and no data has changed",
                     node->config.name, conflict->known, conflict->other, address);
-    CONDITION_REMEDY(out,
-                     "if the address has been reused, take it out of the seeds, and give each "
-                     "cluster its own label. If this node is meant to join that store, move its "
-                     "data_dir aside, keep it, and restart with an empty one; to merge its keys "
-                     "instead, which overwrites older values there, start it once as restored");
+    CONDITION_REMEDY(
+        out, "if the address has been reused, take it out of the seeds, and give each "
+             "cluster its own label. If this node is meant to join that store, move its "
+             "data_dir aside, keep it, and restart with an empty one; to merge its keys "
+             "instead, which overwrites older values there, give it only seeds of that store "
+             "and start it once as restored");
 }

@@ -466,7 +466,8 @@ enum henge_status node_files_write(struct node_files *files, struct node_facts *
     if (!keeps_lists) {
         peers_put(files, facts->peers, facts->peers_count, &failure);
     }
-    /* Last, because a copy counts as one for as long as its files have the original's addresses. */
+    /* A copy counts as one for as long as its files may have the original's addresses. */
+    facts->stores.is_copy |= files->stores.is_copy && failure.suffix != NULL;
     stores_put(files, &facts->stores, &failure);
     return round_end(files, &failure);
 }

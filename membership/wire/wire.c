@@ -486,22 +486,22 @@ bool wire_broadcast_get(struct bytes_reader *reader, struct wire_broadcast *broa
     return !reader->failed;
 }
 
-enum { STORE_IDS_ANSWERS_JOIN = 1, STORE_IDS_IS_COPY = 2 };
+enum { STORE_IDS_ANSWERS_JOIN = 1, STORE_IDS_IS_COPY = 2, STORE_IDS_KNOWS_RECEIVER = 4 };
 
-void wire_store_ids_put(struct bytes_writer *writer, const struct store_ids *ids,
-                        bool answers_join) {
-    bytes_put_u8(writer, (answers_join ? STORE_IDS_ANSWERS_JOIN : 0) |
-                             (ids->is_copy ? STORE_IDS_IS_COPY : 0));
-    bytes_put_u8(writer, ids->count);
-    (void)store_ids_put(writer, ids);
+void wire_store_ids_put(struct bytes_writer *writer, const struct wire_store_ids *message) {
+    bytes_put_u8(writer, (message->answers_join ? STORE_IDS_ANSWERS_JOIN : 0) |
+                             (message->ids.is_copy ? STORE_IDS_IS_COPY : 0) |
+                             (message->knows_receiver ? STORE_IDS_KNOWS_RECEIVER : 0));
+    bytes_put_u8(writer, message->ids.count);
+    (void)store_ids_put(writer, &message->ids);
 }
 
-bool wire_store_ids_get(struct bytes_reader *reader, struct store_ids *ids_out,
-                        bool *answers_join_out) {
+bool wire_store_ids_get(struct bytes_reader *reader, struct wire_store_ids *message_out) {
     const uint8_t flags = bytes_get_u8(reader);
-    store_ids_get(reader, bytes_get_u8(reader), ids_out);
-    ids_out->is_copy = (flags & STORE_IDS_IS_COPY) != 0;
-    *answers_join_out = (flags & STORE_IDS_ANSWERS_JOIN) != 0;
+    store_ids_get(reader, bytes_get_u8(reader), &message_out->ids);
+    message_out->ids.is_copy = (flags & STORE_IDS_IS_COPY) != 0;
+    message_out->answers_join = (flags & STORE_IDS_ANSWERS_JOIN) != 0;
+    message_out->knows_receiver = (flags & STORE_IDS_KNOWS_RECEIVER) != 0;
     return !reader->failed;
 }
 

@@ -271,13 +271,15 @@ bool wire_broadcast_get(struct bytes_reader *reader, struct wire_broadcast *broa
 
 /* STORE_IDS: answers a message that was dropped because of its sender's stores (store_check.h).
  *
- *     u8   bit 0: that message was a JOIN; bit 1: is_copy
+ *     u8   bit 0: that message was a JOIN; bit 1: is_copy; bit 2: the receiver's name is known
  *     u8   count
  *     ...  stores, each a u32 key and a u64 origin */
-void wire_store_ids_put(struct bytes_writer *writer, const struct store_ids *ids,
-                        bool answers_join);
-bool wire_store_ids_get(struct bytes_reader *reader, struct store_ids *ids_out,
-                        bool *answers_join_out);
+struct wire_store_ids {
+    struct store_ids ids;
+    bool answers_join, knows_receiver;
+};
+void wire_store_ids_put(struct bytes_writer *writer, const struct wire_store_ids *message);
+bool wire_store_ids_get(struct bytes_reader *reader, struct wire_store_ids *message_out);
 /* Takes the sender's stores off the end of a body. `stores` is the header's, and not 0. */
 bool wire_store_ids_strip(struct bytes_reader *body, uint8_t stores, struct store_ids *ids_out);
 

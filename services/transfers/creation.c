@@ -17,6 +17,7 @@ void creation_begin(struct henge_transfers *transfers,
                     const struct henge_transfers_options *options) {
     transfers->creation.is_blank = options->has_quorum_writes && !belongs_to_store(transfers) &&
                                    (options->is_empty || MUTANT(ANY_DISK_IS_BLANK));
+    transfers->creation.is_restored = options->is_restored;
     transfers->creation.is_established = belongs_to_store(transfers) && !options->is_restored;
 }
 
@@ -250,9 +251,10 @@ static void meet(struct henge_transfers *transfers, const struct store_peer *bet
 }
 
 /* Two origins cannot both be unanimous among members that see each other, so simultaneous inits
- * converge before either is established. */
+ * converge before either is established. A restored disk that is alone may be about to join
+ * another store. */
 static bool is_origin_final(const struct henge_transfers *transfers) {
-    bool is_unanimous = true;
+    bool is_unanimous = true, has_peers = false;
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
         if (peer == transfers->self || !peer_is_paired(peer)) {
@@ -263,8 +265,10 @@ static bool is_origin_final(const struct henge_transfers *transfers) {
             return true;
         }
         is_unanimous &= agrees;
+        has_peers = true;
     }
-    return is_unanimous && sees_majority(transfers);
+    return is_unanimous && sees_majority(transfers) &&
+           (has_peers || !transfers->creation.is_restored);
 }
 
 void creation_step(struct henge_transfers *transfers, bool is_requested) {

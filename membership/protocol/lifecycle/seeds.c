@@ -31,6 +31,7 @@ void seeds_set(struct seeds *seeds, const struct henge_address *addresses, size_
                const struct henge_address *own) {
     seeds->count = seeds->hints_count = seeds->hints_asked = 0;
     for (size_t i = 0; i < count && seeds->count < SEEDS_MAX; i++) {
+        seeds->has_own |= is_same(&addresses[i], own);
         if (addresses[i].family != 0 && !is_same(&addresses[i], own) &&
             find(seeds, &addresses[i]) == NULL) {
             seeds->list[seeds->count++] = (struct seed){.address = addresses[i]};

@@ -44,6 +44,7 @@ struct seeds {
     /* A seed address differs from the advertised address of the node that it reaches. */
     bool has_alias;
     bool has_loop; /* that node was this one */
+    bool has_own;  /* the list omits this node's address */
     struct seed *hints;
     uint32_t hints_capacity, hints_count; /* up to HINTS_MAX */
     uint32_t hints_asked;                 /* the number of hints already contacted */

@@ -1,5 +1,6 @@
 /* store_check.c - see store_check.h. */
 #include "membership/protocol/lifecycle/store_check.h"
+#include "base/hash.h"
 #include "base/mutant.h"
 #include "membership/state/merge.h"
 
@@ -18,13 +19,22 @@ static void note_conflict(struct store_check *check, const struct node_state *st
 
 /* --- The receiver of a first contact --- */
 
+static bool knows_sender(const struct node_state *state, const struct incoming_message *incoming) {
+    const uint64_t name_hash = incoming->header.source_name_hash;
+    return merge_held_update(state, name_hash, false).liveness.generation != 0 ||
+           missing_find(&state->owners->missing, name_hash) != nullptr;
+}
+
 static void answer(struct node_state *state, const struct incoming_message *incoming) {
     if (incoming->source->stream != 0 || !node_state_is_active(state)) {
         return;
     }
     struct bytes_writer writer = message_begin_answer(state, MESSAGE_STORE_IDS);
     if (writer.start != nullptr) {
-        wire_store_ids_put(&writer, &state->stores, incoming->header.type == MESSAGE_JOIN);
+        const struct wire_store_ids own = {.ids = state->stores,
+                                           .answers_join = incoming->header.type == MESSAGE_JOIN,
+                                           .knows_receiver = knows_sender(state, incoming)};
+        wire_store_ids_put(&writer, &own);
         message_answer(state, incoming, &writer);
     }
 }
@@ -52,71 +62,74 @@ static bool admits(struct store_check *check, const struct node_state *state,
 
 /* --- Its sender --- */
 
+/* A node that is its own only seed has none. */
 static bool has_seeds(const struct node_state *state, const struct join *join) {
-    return join->seeds.count > 0 || (state->settings.has_seeds && !join->seeds.has_loop);
+    const struct seeds *seeds = &join->seeds;
+    const bool are_unresolved = state->settings.has_seeds && seeds->count == 0 && !seeds->has_own;
+    return seeds->count > (seeds->has_loop ? 1 : 0) || are_unresolved;
 }
 
-static void adopt(struct node_state *state, const struct store_ids *ids) {
-    const struct store_ids before = state->stores;
-    state->stores = *ids;
-    state->stores.is_restorable = before.is_restorable;
-    state->stores.is_copy |= before.is_copy;
+static uint64_t digest_of(const struct seeds *seeds) {
+    uint64_t digest = 1;
+    for (uint32_t i = 0; i < seeds->count; i++) {
+        digest += hash64_seeded(&seeds->list[i].address, sizeof(seeds->list[i].address), 0);
+    }
+    return digest;
 }
 
-static bool knows_name(const struct node_state *state, uint64_t name_hash) {
-    return merge_held_update(state, name_hash, false).liveness.generation != 0 ||
-           missing_find(&state->owners->missing, name_hash) != nullptr;
-}
-
-/* A restored disk moves to another store only if it is alone, and every seed is in that one. */
 static bool may_adopt(const struct store_check *check, const struct node_state *state) {
-    return state->stores.count == 0 || (check->is_restored && state->table.live_count == 0);
+    return state->stores.count == 0 || check->may_move;
 }
 
+/* A dispute lasts until the seeds are changed, or a seed that is down would decide it. */
 static void note_offer(struct store_check *check, const struct node_state *state,
-                       const struct store_ids *theirs, const struct incoming_message *incoming) {
-    if (check->offered.count == 0) {
+                       const struct join *join, const struct store_ids *theirs,
+                       const struct incoming_message *incoming) {
+    if (check->disputed_seeds == digest_of(&join->seeds)) {
+        check->conflict.at_ns = state->now_ns;
+    } else if (check->offered.count == 0) {
         check->offered = *theirs;
         check->decide_ns = state->now_ns + SEEDS_WAIT_NS;
     } else if (!store_ids_overlap(&check->offered, theirs)) {
-        check->is_disputed = true;
         note_conflict(check, state, &check->offered, theirs, incoming);
+        check->disputed_seeds = digest_of(&join->seeds);
+        check->offered.count = 0;
     }
 }
 
 static void receive_ids(struct store_check *check, struct node_state *state, struct join *join,
                         struct incoming_message *incoming) {
     const struct henge_address *address = &incoming->source->address;
-    struct store_ids theirs;
-    bool answers_join;
-    const bool is_valid = wire_store_ids_get(&incoming->reader, &theirs, &answers_join);
-    if (!incoming_validate(state, incoming, is_valid) || !node_state_is_active(state) ||
-        store_ids_overlap(&state->stores, &theirs)) {
+    struct wire_store_ids theirs;
+    if (!incoming_validate(state, incoming, wire_store_ids_get(&incoming->reader, &theirs)) ||
+        !node_state_is_active(state) || store_ids_overlap(&state->stores, &theirs.ids)) {
         return;
     }
-    if (theirs.count == 0) {
+    if (theirs.ids.count == 0) {
         seeds_note(&join->seeds, address, SEED_NO_STORE);
         /* The first member of a cluster often has no seeds, and neither has its replacement. */
-        if (state->stores.count > 0 && knows_name(state, incoming->header.source_name_hash)) {
+        if (state->stores.count > 0 && knows_sender(state, incoming)) {
             answer(state, incoming);
         }
         return;
     }
     seeds_note(&join->seeds, address, SEED_OTHER_STORE);
     if (state->stores.count > 0) {
-        note_conflict(check, state, &state->stores, &theirs, incoming);
+        note_conflict(check, state, &state->stores, &theirs.ids, incoming);
     }
     if (!may_adopt(check, state)) {
         return;
     }
-    if (answers_join) {
-        note_offer(check, state, &theirs, incoming);
+    if (theirs.answers_join) {
+        note_offer(check, state, join, &theirs.ids, incoming);
         join->state = JOIN_IN_PROGRESS; /* a seed without a store may have completed it */
         join->is_held = state->stores.count == 0;
-    } else if (!has_seeds(state, join) && state->stores.count == 0) {
-        adopt(state, &theirs); /* from a saved peer, or a member that knows its name */
     } else if (join->state == JOIN_DONE && seeds_contain(&join->seeds, address)) {
         join_begin(join, state); /* that seed was down during the join */
+    } else if (!has_seeds(state, join) && state->stores.count == 0 &&
+               (theirs.knows_receiver || knows_sender(state, incoming))) {
+        check->offered = theirs.ids;
+        check->decide_ns = state->now_ns;
     }
 }
 
@@ -141,29 +154,32 @@ bool store_check_admits(struct store_check *check, struct node_state *state, str
     return false;
 }
 
-/* After a dispute, the seeds still show their answers from the previous round. */
 uint64_t store_check_deadline(const struct store_check *check, const struct join *join) {
     if (check->offered.count == 0) {
         return TIME_NEVER;
     }
     const bool have_all_answered = (seeds_outcomes(&join->seeds) & 1U << SEED_SILENT) == 0;
-    return have_all_answered && !check->was_disputed ? 0 : check->decide_ns;
+    return have_all_answered ? 0 : check->decide_ns;
 }
 
-void store_check_step(struct store_check *check, struct node_state *state, struct join *join) {
+bool store_check_step(struct store_check *check, struct node_state *state, struct join *join) {
+    struct store_ids *own = &state->stores;
+    bool adopts = false;
+    check->may_move &= state->table.live_count == 0;
     if (store_check_deadline(check, join) <= state->now_ns) {
-        const bool is_unanimous =
-            !check->is_disputed &&
-            (state->stores.count == 0 || seeds_outcomes(&join->seeds) == 1U << SEED_OTHER_STORE);
-        if (is_unanimous && may_adopt(check, state)) {
-            adopt(state, &check->offered);
+        /* A restored disk moves to another store only if every seed is in that one. */
+        adopts = own->count == 0 ||
+                 (check->may_move && seeds_outcomes(&join->seeds) == 1U << SEED_OTHER_STORE);
+        if (adopts) {
+            check->offered.is_restorable = own->is_restorable;
+            check->offered.is_copy |= own->is_copy;
+            *own = check->offered;
             check->conflict = (struct store_conflict){};
             join_retry(join, state);
         }
-        check->was_disputed = check->is_disputed;
-        check->is_disputed = false;
         check->offered.count = 0;
     }
     /* The node may also have learned its store from a marker. */
-    join->is_held &= state->stores.count == 0;
+    join->is_held &= own->count == 0;
+    return adopts;
 }

@@ -14,7 +14,8 @@
  *                           a receiver without seeds then adopts B.
  *
  * So no member admits a node before that has committed to its store, and a node whose seeds are in
- * two stores cannot connect them. It joins neither.
+ * two stores cannot connect them. It joins neither. Nodes without a store may have met before they
+ * adopt different ones, so each starts a new generation, to which the other is a stranger.
  *
  * 0.8.0 neither sends stores nor checks them. A member that it has admitted is in the table like
  * any other, or the rings of the two releases would differ. Gossip thread only. */
@@ -27,9 +28,8 @@
 struct store_check {
     struct store_ids offered; /* by the seeds that have answered since the last decision */
     uint64_t decide_ns;       /* when the others have had their time; only with an offer */
-    bool is_disputed;         /* those seeds differ */
-    bool was_disputed;        /* they did at the last decision */
-    bool is_restored;         /* a store of this process was created with is_restored */
+    uint64_t disputed_seeds;  /* a digest of the seeds that have offered different stores, or 0 */
+    bool may_move;            /* it was started with is_restored, and has met no member since */
     struct store_conflict conflict;
 };
 
@@ -37,8 +37,8 @@ struct store_check {
  * further, which includes a MESSAGE_STORE_IDS. */
 bool store_check_admits(struct store_check *check, struct node_state *state, struct join *join,
                         struct incoming_message *incoming);
-/* Adopts the store of the seeds, once they have answered. */
-void store_check_step(struct store_check *check, struct node_state *state, struct join *join);
+/* Adopts the store of the seeds, once they have answered, and then returns true. */
+bool store_check_step(struct store_check *check, struct node_state *state, struct join *join);
 uint64_t store_check_deadline(const struct store_check *check, const struct join *join);
 
 #endif

@@ -154,8 +154,24 @@ Test(two_stores, a_router_with_seeds_in_both_joins_neither) {
     expect_clusters_of(4, 3, 6);
     expect_clusters_of(1, ROUTER, ROUTER);
     cr_expect(has_cause(ROUTER, "not_joined", "joins neither"));
+    stores_stop(0);
+    run(90 * SECOND);
+    expect_clusters_of(1, ROUTER, ROUTER);
+    cr_expect(has_cause(ROUTER, "not_joined", "joins neither"));
     cr_assert_eq(host_join(ROUTER, 3, 5 * SECOND), HENGE_OK);
     run(5 * SECOND);
+    expect_clusters_of(5, 3, 6);
+}
+
+Test(two_stores, routers_that_have_met_each_other_first_connect_nothing) {
+    form_two_stores();
+    hosts[7].config.weight = hosts[ROUTER].config.weight = 0;
+    cr_assert(host_start(7) == HENGE_OK && host_start(ROUTER) == HENGE_OK);
+    ask_seeds(7, 1U << 0 | 1U << ROUTER);
+    ask_seeds(ROUTER, 1U << 3);
+    run(120 * SECOND);
+    expect_complete(0, 6);
+    expect_clusters_of(4, 0, 2);
     expect_clusters_of(5, 3, 6);
 }
 
@@ -185,12 +201,40 @@ Test(two_stores, empty_servers_on_a_reused_address_do_not_join_the_store_that_se
     cr_expect_eq(initialize(2), HENGE_OK);
 }
 
+Test(two_stores, nor_do_founders_that_seek_a_member_at_an_address_of_a_store) {
+    set_removal_delay(LONG_DELAY);
+    form(3);
+    start_group(4, 6);
+    run(10 * SECOND);
+    stores_stop(6);
+    swap_identities(6, 7);
+    start_empty(6, 0);
+    run(120 * SECOND);
+    expect_clusters_of(4, 0, 2);
+}
+
 Test(two_stores, but_an_empty_replacement_without_seeds_is_found_by_its_name) {
     set_removal_delay(LONG_DELAY);
     form(3);
     stores_stop(0);
     stores_wipe(0);
     start_empty(0, -1);
+    run(60 * SECOND);
+    expect_complete(0, 2);
+}
+
+Test(two_stores, so_is_one_that_is_its_own_seed) {
+    set_removal_delay(LONG_DELAY);
+    form(3);
+    stores_stop(0);
+    stores_wipe(0);
+    const struct henge_address own = host_address(0);
+    (void)henge_address_format(&own, hosts[0].config.seeds[0]);
+    hosts[0].config.seeds_count = 1;
+    cr_assert_eq(host_start(0), HENGE_OK);
+    (void)!henge_node_join(hosts[0].node, nullptr, 0, 0);
+    stores_options.is_empty = true;
+    stores_open(0, 0, nullptr);
     run(60 * SECOND);
     expect_complete(0, 2);
 }
@@ -238,6 +282,18 @@ Test(two_stores, restored_members_merge_into_the_store_of_their_seeds) {
     restart(3, 0);
     run(30 * SECOND);
     expect_complete(0, 6);
+}
+
+Test(two_stores, so_does_a_lone_one_that_joins_late) {
+    form_after_destroyed_store(5);
+    stores_options.is_restored = true;
+    start_with_disk(5, -1);
+    run(5 * SECOND);
+    ask_seeds(5, 0b111);
+    run(120 * SECOND);
+    expect_complete(0, 2);
+    expect_complete(5, 5);
+    cr_expect_neq(stores[0][0].sources_seen & 1U << 5, 0);
 }
 
 Test(two_stores, but_not_while_a_seed_may_be_in_their_own) {
