@@ -23,6 +23,7 @@ static const uint8_t two_of_three[RANGES] = {PAIR(A, B), PAIR(A, C), PAIR(B, C)}
 
 enum {
     COPIES = 1U << BACK_UP,
+    ONE_WORD = 1U << GIVE_UP_ONE,
     WRONG_DATA = 1U << START_FOREIGN | 1U << START_BARE | 1U << REWIND,
     ANY_FAULT = COPIES | WRONG_DATA | 1U << EARLY_CLOCK
 };
@@ -70,6 +71,7 @@ static const struct run runs[] = {
     FAILS(FETCHED_KEYS_KEPT, KEY_REVIVED, three, {1, 0, 0}),
     FAILS(ONE_OWNER_SETTLES, KEY_REVIVED, three, {1, 0, 0}),
     FAILS(ONE_OWNER_RETIRES, DATA_DELETED, three, {2, 0, 0}),
+    FAILS(WORD_COVERS_OTHERS, STALE_READ, three, {2, 1, 0}, ONE_WORD),
     FAILS(GIVEN_UP_IS_RETIRED, DATA_DELETED, three, {1, 0, 1}),
     FAILS(SURVIVOR_KEEPS_IDENTITY, STALE_READ, three, {0, 1, 1}, COPIES),
     FAILS(BARE_ACCEPTED_IF_UNKNOWN, KEY_REVIVED, three, {1, 1, 0}, WRONG_DATA),
@@ -90,6 +92,7 @@ static const struct run runs[] = {
     {"small_refills", .ranges = three, .budget = {2, 0, 0}},
     {"small_faults", .ranges = three, .budget = {1, 1, 0}, .faults = ANY_FAULT},
     {"small_word", .ranges = three, .budget = {0, 0, 1}},
+    {"small_word_for_one", .ranges = three, .budget = {2, 1, 0}, .faults = ONE_WORD},
     {"small_word_repeated", .ranges = three, .budget = {1, 0, 2},
      .script = {{START_EMPTY, A},
                 {START_EMPTY, B},

@@ -14,8 +14,9 @@
  *   returning disk needs a majority's answers rather than a co-owner that agrees.
  * - Identities are ordered, and a new one exceeds those that the witnesses report.
  * - A successor that restarts is always emptied.
- * - Once an operator has given up or evicted one disk, a successor that was waiting for it takes
- *   over too, and its predecessor is refused.
+ * - A successor whose predecessor alone is given up takes over immediately, but stays incomplete,
+ *   so it is no source for another one here either. The same goes for the substitute of an evicted
+ *   member.
  * - A disk of another store is usually kept out by membership, before any witness is asked.
  *
  * The ring is fixed, and has up to five members, two or three replicas, and three ranges. One key
@@ -64,6 +65,7 @@ struct process {
     enum : uint8_t { WAITING, FETCHING, ADMITTED } standing;
     bool is_complete; /* it counts in the key's quorums */
     bool has_early_clock;
+    bool is_named; /* the operator has given up its predecessor, but no other disk */
     uint8_t fetched_from, recorded_by;
 };
 
@@ -100,7 +102,7 @@ enum violation : uint8_t {
 /* How much more may happen. Crashes, and starts of an empty or an existing disk, are unlimited. */
 struct budget {
     uint8_t identities; /* one for each refill that begins without GIVE_UP */
-    uint8_t faults;     /* the operations from EARLY_CLOCK to CUT_OFF */
+    uint8_t faults;     /* the operations from EARLY_CLOCK to GIVE_UP_ONE */
     uint8_t words;      /* GIVE_UP and RESTORE */
 };
 
@@ -146,6 +148,7 @@ enum operation : uint8_t {
     REWIND,
     BACK_UP,
     CUT_OFF,
+    GIVE_UP_ONE,
     GIVE_UP,
     RESTORE,
     OPERATIONS
@@ -172,6 +175,7 @@ enum variant {
     FETCHED_KEYS_KEPT,
     ONE_OWNER_SETTLES,
     ONE_OWNER_RETIRES,
+    WORD_COVERS_OTHERS,
     GIVEN_UP_IS_RETIRED,
     SURVIVOR_KEEPS_IDENTITY,
     BARE_ACCEPTED_IF_UNKNOWN,

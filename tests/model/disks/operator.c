@@ -21,6 +21,7 @@ const char *const operation_texts[OPERATIONS] = {
     [REWIND] = "puts an old database over that of %",
     [BACK_UP] = "copies the disk of %",
     [CUT_OFF] = "cuts % off from the others and from its volume",
+    [GIVE_UP_ONE] = "gives up the disk of % alone",
     [GIVE_UP] = "gives up the disks of the key's owners other than %",
     [RESTORE] = "starts % with is_restored"};
 
@@ -175,6 +176,12 @@ static bool cut_off(struct world *world, int name) {
     return is_running(&disk);
 }
 
+/* Every write is on another disk too, so the judges allow no loss. */
+static bool give_up_one(struct disk *disk) {
+    disk->process.is_named = true;
+    return disk->process.standing == FETCHING;
+}
+
 static bool give_up(struct world *world, int survivor) {
     const unsigned names = run.ranges[0] & ~(1U << survivor);
     const struct budget budget = world->budget;
@@ -231,6 +238,8 @@ bool operate(struct world *world, struct order order, int argument) {
         return back_up(world, name);
     case CUT_OFF:
         return cut_off(world, name);
+    case GIVE_UP_ONE:
+        return give_up_one(&world->members[name]);
     case GIVE_UP:
         return give_up(world, name);
     case RESTORE:

@@ -182,9 +182,12 @@ static bool decide(struct world *world, int self, int) {
 
 /* --- A successor takes over --- */
 
+/* The operator's word covers only the disks that it names. So a successor that is named is still no
+ * source for one that is not, whose predecessor may have the only copy of a write. */
 static bool is_source(const struct disk *disk, const struct disk *peer) {
     return hears(disk, peer) &&
-           (is_admitted(peer) || (IS(EMPTY_IS_SOURCE) && peer->kind == SUCCESSOR));
+           (is_admitted(peer) || (IS(EMPTY_IS_SOURCE) && peer->kind == SUCCESSOR) ||
+            (IS(WORD_COVERS_OTHERS) && peer->process.is_named));
 }
 
 static bool is_full(const struct disk *disk, int self) {
