@@ -222,3 +222,14 @@ void settings_differ_describe(const struct henge_node *node, struct henge_condit
     }
     CONDITION_REMEDY(out, "give every node the same value");
 }
+
+/* The table of a node that has just started may not show a partition yet (own_side.h). */
+void unconfirmed_majority_describe(const struct henge_node *node,
+                                   struct henge_condition_state *out) {
+    CONDITION_CAUSE(out,
+                    "%s has yet to confirm that it reaches a majority, because it has started or "
+                    "returned during an outage",
+                    node->config.name);
+    CONDITION_REMEDY(out, "wait a few seconds; if this persists, run 'henge status' on the other "
+                          "members' hosts, and check the network between them");
+}

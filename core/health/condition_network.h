@@ -22,5 +22,8 @@ bool rings_differ_holds(const struct henge_node *node, uint64_t now_ns);
 void rings_differ_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool settings_differ_holds(const struct henge_node *node, uint64_t now_ns);
 void settings_differ_describe(const struct henge_node *node, struct henge_condition_state *out);
+/* The texts of no_majority while most members seem to be up. */
+void unconfirmed_majority_describe(const struct henge_node *node,
+                                   struct henge_condition_state *out);
 
 #endif

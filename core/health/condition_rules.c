@@ -221,6 +221,10 @@ static void no_majority_describe(const struct henge_node *node, struct henge_con
         return;
     }
     const struct head_count count = membership_head_count(node->gossip->membership);
+    if (is_majority(count.alive, head_count_total(count))) {
+        unconfirmed_majority_describe(node, out);
+        return;
+    }
     const uint64_t unreachable = count.suspect + count.missing;
     const bool is_managed = node->gossip->topology != NULL;
     const bool is_of_all =

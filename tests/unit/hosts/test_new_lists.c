@@ -3,6 +3,7 @@
 #include "core/runtime/runtime_internal.h"
 #include "membership/membership_internal.h"
 #include "membership/owners/owners_internal.h"
+#include "tests/unit/condition_lookup.h"
 #include "tests/unit/hosts/operator.h"
 #include <criterion/criterion.h>
 
@@ -120,7 +121,7 @@ static bool loses_list_of_h0(struct host_datagram *datagram) {
 }
 
 /* Only h0 has the list, and the new servers hear nothing from it once it has admitted h3. */
-static void start_five_without_list(void) {
+static void join_without_list(void) {
     form(HOSTS(0, 2));
     partition(HOSTS(1, 2));
     settle();
@@ -128,6 +129,10 @@ static void start_five_without_list(void) {
     hosts_tap = loses_list_of_h0;
     start(HOST(3), 0);
     start(HOSTS(4, 7), 3);
+}
+
+static void start_five_without_list(void) {
+    join_without_list();
     expect_majority_for(20 * SECOND, HOSTS(1, 2));
     hosts_tap = passes_partition;
     expect_majority_for(90 * SECOND, HOSTS(1, 2));
@@ -135,6 +140,14 @@ static void start_five_without_list(void) {
 
 Test(new_lists, servers_that_wait_for_the_list_of_a_minority_found_no_cluster) {
     repeat(start_five_without_list, 4);
+}
+
+Test(new_lists, meanwhile_they_do_not_blame_unreachable_members) {
+    join_without_list();
+    run(10 * SECOND);
+    const struct henge_condition_state *condition = condition_of(hosts[4].node, "no_majority");
+    cr_assert_not_null(condition);
+    cr_expect_not_null(strstr(condition->cause, "yet to confirm"), "%s", condition->cause);
 }
 
 /* As if it had regained its majority some periods before it met the majority's list. */
