@@ -13,7 +13,7 @@ henge_room(runtime
         roles/messenger_io.c roles/placement_writer.c roles/role_loop.c roles/store_initialize.c roles/store_link.c
         roles/own_metadata.c
         roles/store_departure.c roles/store_record.c roles/store_watch.c roles/topology_link.c
-        roles/store_votes.c
+        roles/store_give_up.c roles/store_notes.c roles/store_votes.c
         health/condition_posts.c health/serving.c
         health/application_conditions.c health/condition_readers.c health/condition_view_file.c
         health/condition_ownership.c health/condition_paths.c health/condition_transfers.c

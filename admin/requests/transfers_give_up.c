@@ -14,12 +14,6 @@ static json_t *failure_of(const struct worker_context *context, enum henge_statu
                              "give-up: nothing was given up, because not all of these members are "
                              "refilling an empty disk. Name only those that disks_missing lists in "
                              "'henge status'; if one is down, first start it with an empty disk");
-    case HENGE_REFUSED:
-        return control_error(text,
-                             "give-up: nothing was given up, because another member runs on an "
-                             "empty disk too, and could stop waiting for its real one. See 'henge "
-                             "status'. Restart it on that disk, or let it finish its refill, or "
-                             "name it too if its disk is also gone for good");
     case HENGE_UNSUPPORTED:
         return control_error(text,
                              "give-up: %s has no store that uses transfers; run this on a member "

@@ -7,6 +7,7 @@
 #include "core/storage/ring_tally.h"
 #include "core/roles/role_loop.h"
 #include "core/roles/store_departure.h"
+#include "core/roles/store_give_up.h"
 #include "core/roles/store_initialize.h"
 #include "core/roles/store_record.h"
 #include "core/roles/store_watch.h"
@@ -18,39 +19,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-
-/* --- Notes --- */
-
-struct store_note *store_note_create(struct memory *memory, enum store_note_kind kind,
-                                     const void *bytes, size_t size) {
-    struct store_note *note = memory_alloc(memory, sizeof(*note) + size, HENGE_MEMORY_NET);
-    if (note != NULL) {
-        *note = (struct store_note){.kind = kind, .size = (uint32_t)size};
-        if (size > 0) {
-            memcpy(note->bytes, bytes, size);
-        }
-    }
-    return note;
-}
-
-void store_notes_append(struct store_notes *notes, struct store_note *note) {
-    *(notes->first == NULL ? &notes->first : &notes->last->next) = note;
-    notes->last = note;
-    notes->count++;
-}
-
-void store_notes_drop_first(struct store_notes *notes, struct memory *memory) {
-    struct store_note *note = notes->first;
-    notes->first = note->next;
-    notes->count--;
-    memory_release(memory, note, sizeof(*note) + note->size, HENGE_MEMORY_NET);
-}
-
-void store_notes_clear(struct store_notes *notes, struct memory *memory) {
-    while (notes->first != NULL) {
-        store_notes_drop_first(notes, memory);
-    }
-}
 
 size_t store_datagram_bytes_max(const struct henge_node *node) {
     return node->config.datagram_bytes - (size_t)SEAL_OVERHEAD_BYTES - MESSAGE_HEADER_BYTES;
@@ -129,21 +97,6 @@ void store_links_published(struct henge_node *node) {
     }
 }
 
-static void record_change(struct henge_node *node, struct store_link *link,
-                          enum store_note_kind kind, uint64_t member, uint64_t generation) {
-    struct store_note *note = link->changes.count < STORE_NOTES_MAX
-                                  ? store_note_create(&node->runtime->memory, kind, NULL, 0)
-                                  : NULL;
-    if (note == NULL) {
-        link->has_lost_changes = true;
-    } else {
-        note->member = member;
-        note->generation = generation;
-        store_notes_append(&link->changes, note);
-    }
-    store_link_wake(link);
-}
-
 /* A node that has lost its place waits for every store again, however late one is polled. */
 static void follow_own_place(const struct henge_node *node, const struct member_change *change) {
     if (change->slot != 0 || change->before_record == NULL ||
@@ -164,8 +117,9 @@ void store_links_member_changed(void *context, const struct member_change *chang
     }
     const struct member *member = membership_member(node->gossip->membership, change->slot);
     for (struct store_link *link = node->store_links; link != NULL; link = link->next) {
-        record_change(node, link, change->is_evicted ? STORE_MEMBER_EVICTED : STORE_MEMBER_DOWN,
-                      member->record->name_hash, member_generation(member));
+        store_link_record_change(node, link,
+                                 change->is_evicted ? STORE_MEMBER_EVICTED : STORE_MEMBER_DOWN,
+                                 member->record->name_hash, member_generation(member));
     }
 }
 
@@ -175,69 +129,12 @@ bool store_links_evict(struct henge_node *node, const char *name) {
     for (struct store_link *link = node->store_links; link != NULL; link = link->next) {
         for (uint32_t i = 0; i < link->absent_count; i++) {
             if (link->absent[i] == member) {
-                record_change(node, link, STORE_MEMBER_EVICTED, member, 0);
+                store_link_record_change(node, link, STORE_MEMBER_EVICTED, member, 0);
                 was_awaited = true;
             }
         }
     }
     return was_awaited;
-}
-
-static bool is_refilling(const struct member *member, const struct store_link *link) {
-    struct markers markers;
-    record_markers(member->record, &markers);
-    for (uint32_t i = 0; member->status < HENGE_DEAD && i < markers.count; i++) {
-        const struct marker *marker = &markers.all[i];
-        if (marker->role_id == link->role_id && marker->name_id == link->name_id) {
-            return marker_is_refilling(marker);
-        }
-    }
-    return false;
-}
-
-static bool refills_any_store(const struct henge_node *node, uint32_t slot) {
-    const struct member *member = membership_member(node->gossip->membership, slot);
-    for (const struct store_link *link = node->store_links; link != nullptr; link = link->next) {
-        if (member->record != nullptr && is_refilling(member, link)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool is_given_up(const struct membership *membership, const struct store_call *call,
-                        uint32_t slot) {
-    for (size_t i = 0; i < call->given_up_count; i++) {
-        if (membership_find(membership, hash64_text(call->given_up[i])) == slot) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* An empty disk may be waiting only for one that is given up, so the names must include it. */
-static enum henge_status give_up_disks(struct henge_node *node, const struct store_call *call) {
-    const struct membership *membership = node->gossip->membership;
-    if (node->store_links == nullptr) {
-        return HENGE_UNSUPPORTED;
-    }
-    for (size_t i = 0; i < call->given_up_count; i++) {
-        const uint32_t slot = membership_find(membership, hash64_text(call->given_up[i]));
-        if (slot == UINT32_MAX || !refills_any_store(node, slot)) {
-            return HENGE_NOT_FOUND;
-        }
-    }
-    for (uint32_t slot = 0; slot < membership_slots(membership); slot++) {
-        if (refills_any_store(node, slot) && !is_given_up(membership, call, slot)) {
-            return HENGE_REFUSED;
-        }
-    }
-    for (struct store_link *link = node->store_links; link != nullptr; link = link->next) {
-        for (size_t i = 0; i < call->given_up_count; i++) {
-            record_change(node, link, STORE_DISK_GIVEN_UP, hash64_text(call->given_up[i]), 0);
-        }
-    }
-    return HENGE_OK;
 }
 
 bool store_links_receive(struct henge_node *node, const uint8_t *message, size_t size,
@@ -513,7 +410,8 @@ static void give(const struct role_loop *loop, struct henge_node *node, struct s
         const uint64_t generation =
             membership_evicted_generation(node->gossip->membership, call->absent[i]);
         if (generation != 0) {
-            record_change(node, call->link, STORE_MEMBER_EVICTED, call->absent[i], generation);
+            store_link_record_change(node, call->link, STORE_MEMBER_EVICTED, call->absent[i],
+                                     generation);
         }
     }
 }
@@ -531,7 +429,7 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         take(node, call->link, call);
         return HENGE_OK;
     case STORE_GIVE_UP_DISKS:
-        return give_up_disks(node, call);
+        return store_give_up_disks(node, call);
     case STORE_GIVE:
         give(loop, node, call);
         return HENGE_OK;

@@ -10,18 +10,11 @@
 #ifndef CORE_ROLES_STORE_LINK_H
 #define CORE_ROLES_STORE_LINK_H
 
-#include "core/roles/store_link_types.h"
+#include "core/roles/store_notes.h"
 
 struct member_change;
 struct packet_source;
 struct role_loop;
-
-/* Returns NULL if out of memory. */
-struct store_note *store_note_create(struct memory *memory, enum store_note_kind kind,
-                                     const void *bytes, size_t size);
-void store_notes_append(struct store_notes *notes, struct store_note *note);
-void store_notes_drop_first(struct store_notes *notes, struct memory *memory);
-void store_notes_clear(struct store_notes *notes, struct memory *memory);
 
 /* Any thread. The largest body of a datagram. */
 size_t store_datagram_bytes_max(const struct henge_node *node);

@@ -356,17 +356,17 @@ HENGE_PUBLIC size_t henge_transfers_waits_for(struct henge_transfers *transfers,
  * restarts. Any thread. See henge/node.h for status codes. [may block, about a millisecond] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_force_drain(struct henge_node *node);
 
-/* Gives up the disks that the named members had before their present, empty ones. With
- * has_quorum_writes, a range that has lost too many of its disks stays unavailable, and the
+/* Gives up the disks that the named members had before their present, empty ones, and no others. In
+ * a store with a data_dir, a range that has lost too many of its disks stays unavailable, and the
  * condition disks_missing names their members. Call this only on an operator's request, once the
  * disks are gone for good: the writes that only they have are lost, so reads may return older
- * values, and deleted keys may return. A given-up disk is refused if it comes back.
+ * values, and deleted keys may return. With has_quorum_writes, a given-up disk is refused if it
+ * comes back.
  *
  * It takes effect once this node's transfers have passed it on, so repeat it if this node stops
  * right afterwards. A call that fails gives up nothing:
  *
  *   HENGE_NOT_FOUND    A name is not that of a live member that is refilling an empty disk.
- *   HENGE_REFUSED      Such a member is not named. It could stop waiting for its own disk too.
  *   HENGE_UNSUPPORTED  This node has no transfers.
  *
  * HENGE_STOPPED. Any thread. [may block, about a millisecond] */

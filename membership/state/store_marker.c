@@ -24,7 +24,7 @@ enum {
     FIELDS
 };
 enum { STATE_STANDING = 7, STATE_COVERED = 1 << 3, STATE_TIDY = 1 << 4, STATE_RESTORED = 1 << 16 };
-enum { STATE_NEWCOMER = 1 << 17 };
+enum { STATE_NEWCOMER = 1 << 17, STATE_AWAITS_DISK = 1 << 18 };
 enum { STATE_HASTE_SHIFT = 5, STATE_CHECKS_SHIFT = 8 };
 
 /* A code is a small floating-point number. 1 stands for 0, and 255 for 7/8 and more. */
@@ -58,11 +58,12 @@ void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]
                               "%" PRIx32 " %" PRIx32 " %" PRIx32 " %08" PRIx32 " %d %x %x",
                               marker->role_id, marker->name_id, marker->instance, marker->digest,
                               marker->is_clear, marker->replicas, marker->percent);
-    if (marker->disk != 0) {
+    if (marker->disk != 0 || marker->is_newcomer) {
         const unsigned state = marker->standing | (marker->is_covered ? STATE_COVERED : 0U) |
                                (marker->is_tidy ? STATE_TIDY : 0U) |
                                (marker->is_restored ? STATE_RESTORED : 0U) |
                                (marker->is_newcomer ? STATE_NEWCOMER : 0U) |
+                               (marker->awaits_disk ? STATE_AWAITS_DISK : 0U) |
                                (unsigned)marker->haste << STATE_HASTE_SHIFT |
                                (unsigned)marker->checks << STATE_CHECKS_SHIFT;
         (void)snprintf(text_out + used, STORE_MARKER_BYTES - (size_t)used,
@@ -119,6 +120,8 @@ bool marker_read(const char *text, struct marker *marker_out) {
         marker_out->blocker = (uint32_t)fields[BLOCKER];
         marker_out->missing = (uint8_t)min_of(fields[MISSING], (uint64_t)MARKER_NO_MAJORITY);
     }
+    marker_out->is_newcomer = (fields[STATE] & STATE_NEWCOMER) != 0;
+    marker_out->awaits_disk = (fields[STATE] & STATE_AWAITS_DISK) != 0;
     if (count > STATE && fields[DISK] != 0 &&
         (fields[STATE] & STATE_STANDING) <= STANDING_TRUSTED) {
         marker_out->disk = fields[DISK];
@@ -126,7 +129,6 @@ bool marker_read(const char *text, struct marker *marker_out) {
         marker_out->is_covered = (fields[STATE] & STATE_COVERED) != 0;
         marker_out->is_tidy = (fields[STATE] & STATE_TIDY) != 0;
         marker_out->is_restored = (fields[STATE] & STATE_RESTORED) != 0;
-        marker_out->is_newcomer = (fields[STATE] & STATE_NEWCOMER) != 0;
         marker_out->haste = (uint8_t)(fields[STATE] >> STATE_HASTE_SHIFT & MARKER_HASTE_MAX);
         marker_out->extent = (uint32_t)fields[EXTENT];
         marker_out->checks = (uint8_t)(fields[STATE] >> STATE_CHECKS_SHIFT);

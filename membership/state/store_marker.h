@@ -7,8 +7,9 @@
  *
  * The fields are hexadecimal numbers, and struct marker describes them. STATE has `standing` in
  * bits 0 to 2, `is_covered` in bit 3, `is_tidy` in bit 4, `haste` in bits 5 to 7, `checks` in bits
- * 8 to 15, `is_restored` in bit 16, and `is_newcomer` in bit 17. A marker without ORIGIN, as in an
- * old saved list of owners, has ORIGIN_UNNAMED. The asterisk stands for `is_established`.
+ * 8 to 15, `is_restored` in bit 16, `is_newcomer` in bit 17, and `awaits_disk` in bit 18. If DISK
+ * is 0, it has only the last two. A marker without ORIGIN, as in an old saved list of owners, has
+ * ORIGIN_UNNAMED. The asterisk stands for `is_established`.
  *
  * Markers pace joins, drains and restarts. They are never evidence for a DELETE, because a digest
  * recurs when a ring changes back. */
@@ -66,9 +67,12 @@ struct marker {
      * MARKER_NO_MAJORITY: henge_transfers_sees_majority is false. */
     uint8_t missing;
 
+    bool is_newcomer; /* its disk has yet to take over: see services/transfers/takeover.c */
+    bool awaits_disk; /* and cannot, until a missing one returns or is given up */
+
     uint64_t disk; /* 0: it does not have has_quorum_writes, nor the next fields */
     enum standing standing;
-    bool is_covered, is_restored, is_newcomer;
+    bool is_covered, is_restored;
     bool is_tidy;    /* see services/transfers/tidiness.c */
     uint32_t extent; /* unless it is tidy: see marker_extent */
     uint8_t haste;   /* how often the default keep_ms must be halved not to exceed its own */
@@ -99,10 +103,16 @@ static inline uint32_t marker_extent(const struct marker *marker) {
                               : marker->digest;
 }
 
-/* Returns whether the store runs on an empty disk, which has yet to take over from the member's
- * previous one (services/transfers/takeover.c). */
+/* Returns whether a store with has_quorum_writes runs on an empty disk, which has yet to take over
+ * from the member's previous one (services/transfers/takeover.c). */
 static inline bool marker_is_refilling(const struct marker *marker) {
     return marker->is_newcomer && marker->standing == STANDING_DISCARDING;
+}
+
+/* Returns whether a store without that option runs on a disk that has never had all of its ranges.
+ * It may be the member's first. */
+static inline bool marker_is_unfilled(const struct marker *marker) {
+    return marker->is_newcomer && marker->disk == 0;
 }
 
 /* Convert between a share of all keys and a code from 1 to 255, which is off by at most 1/8. */

@@ -11,9 +11,10 @@
 /* How long a majority waits for the other live witnesses, and then the pause between questions. */
 #define STRAGGLERS_NS (1 * NS_PER_S)
 #define NOTICE_NS (5 * NS_PER_S)
+#define FOUNDERS_NS (10 * NS_PER_S)
 
 static void renew_identity(struct henge_transfers *transfers) {
-    disk_renew(&transfers->disk, transfers->self->generation);
+    disk_renew(&transfers->disk, takeover_identity(transfers), transfers->self->generation);
     witness_resume(transfers);
 }
 
@@ -29,7 +30,6 @@ void admission_doubt(struct henge_transfers *transfers) {
         transfers->admission.was_away = true;
     } else if (transfers->disk.standing == STANDING_DISCARDING) {
         fetches_cancel_all(transfers);
-        takeover_start_over(transfers);
     }
 }
 
@@ -57,16 +57,10 @@ static void discard(struct henge_transfers *transfers) {
     }
     schedule_scan(&transfers->schedule);
     disk_begin_discarding(&transfers->disk);
-    if (transfers->takeover.has_predecessor) {
+    if (takeover_has_predecessor(transfers)) {
         disk_begin_refill(&transfers->disk,
                           max_of(takeover_identity(transfers), transfers->disk.id + 1));
     }
-}
-
-static void take_over(struct henge_transfers *transfers, uint64_t identity) {
-    disk_take_over(&transfers->disk, identity, transfers->self->generation);
-    takeover_end(transfers);
-    witness_resume(transfers);
 }
 
 /* --- The check --- */
@@ -79,8 +73,7 @@ static void ask(struct henge_transfers *transfers, const struct store_peer *peer
     message.header.check.lapses_from = peer->testimony.heard_from;
     message_add(&message, &(struct store_entry){.check = {disk->id, disk->trusted_generation}});
     if (takeover_is_full(transfers)) {
-        bytes_put_u8(&message.writer,
-                     transfers->takeover.is_unproven ? PURPOSE_RECORD : PURPOSE_RETIRE);
+        bytes_put_u8(&message.writer, 1);
     }
     message_flush(&message);
 }
@@ -281,7 +274,7 @@ static void decide_reception(struct henge_transfers *transfers) {
     case RECEPTION_UNDECIDED:
         break;
     case RECEPTION_ACCEPTED:
-        take_over(transfers, takeover_identity(transfers));
+        takeover_finish(transfers, !takeover_has_predecessor(transfers));
         break;
     case RECEPTION_REFILLED:
         disk_begin_refill(&transfers->disk, takeover_identity(transfers));
@@ -292,8 +285,18 @@ static void decide_reception(struct henge_transfers *transfers) {
     }
 }
 
-/* A disk that has refilled its ranges serves only once so many witnesses have recorded it that
- * every majority for its predecessor includes one of them. */
+/* Every majority for the predecessor must include a witness that has recorded this disk. If there
+ * is no other voter, all of the members that are joining stand in. */
+static bool is_recorded(const struct henge_transfers *transfers, const struct vote_tally *tally) {
+    const bool is_voter = vote_tally_is_voter(transfers, transfers->self);
+    const uint32_t voters = tally->possible.voters + tally->missing;
+    if (is_voter && voters == 1) {
+        return tally->possible.live > 1 && tally->answered.live == tally->possible.live;
+    }
+    return 2 * (tally->answered.voters - is_voter) >= voters;
+}
+
+/* A disk that has refilled its ranges serves only once it has been recorded. */
 static uint64_t get_recorded(struct henge_transfers *transfers) {
     struct own_disk *disk = &transfers->disk;
     struct disk_check *admission = &transfers->admission;
@@ -305,11 +308,10 @@ static uint64_t get_recorded(struct henge_transfers *transfers) {
         begin_round(transfers);
     }
     const struct vote_tally tally = vote_tally_count(transfers);
-    const uint32_t others = tally.answered.voters - vote_tally_is_voter(transfers, transfers->self);
     const bool is_late = transfers->now_ns - admission->round_ns >= STRAGGLERS_NS;
-    if ((2 * others >= tally.possible.voters + tally.missing && (tally.awaited == 0 || is_late)) ||
+    if ((is_recorded(transfers, &tally) && (tally.awaited == 0 || is_late)) ||
         MUTANT(TAKEOVER_UNRECORDED)) {
-        take_over(transfers, 0);
+        takeover_finish(transfers, true);
         return TIME_NEVER;
     }
     if (admission->ask_ns <= transfers->now_ns) {
@@ -350,6 +352,19 @@ static uint64_t check(struct henge_transfers *transfers) {
     return disk_is_being_checked(disk) ? admission->ask_ns : TIME_NEVER;
 }
 
+bool admission_awaits_founders(const struct henge_transfers *transfers) {
+    if (transfers->disk.id == 0 || transfers->self->state != HENGE_RING_JOINING ||
+        transfers->now_ns - transfers->admission.round_ns >= FOUNDERS_NS) {
+        return false;
+    }
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
+        if (vote_tally_is_entering(transfers, peer)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Outside a store, no write has relied on the member, even if it is in a ring. */
 static void note_ownership(struct henge_transfers *transfers) {
     if (transfers->self->is_in_ring[HENGE_RING_CURRENT] && belongs_to_store(transfers)) {
@@ -377,9 +392,6 @@ uint64_t admission_step(struct henge_transfers *transfers) {
     if (has_gone_back(transfers) && disk_is_admitted(&transfers->disk)) {
         refuse(transfers, true);
         stop_using_data(transfers);
-    }
-    if (takeover_step(transfers)) {
-        take_over(transfers, takeover_identity(transfers));
     }
     if (!transfers->disk.is_newcomer) {
         coverage_step(transfers);

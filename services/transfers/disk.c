@@ -2,6 +2,7 @@
 #include "services/transfers/disk.h"
 #include "base/assert.h"
 #include "base/min_max.h"
+#include "base/mutant.h"
 
 struct own_disk disk_of(struct memory *memory, struct schedule *schedule) {
     return (struct own_disk){.memory = memory, .schedule = schedule, .standing = STANDING_TRUSTED};
@@ -24,6 +25,7 @@ void disk_restore(struct own_disk *disk, const struct own_disk *saved) {
     disk->is_newcomer = saved->is_newcomer;
     disk->was_owner = saved->was_owner;
     disk->is_superseded = saved->is_superseded;
+    disk->knows_loss = saved->knows_loss;
     disk->claim = saved->claim;
 }
 
@@ -38,8 +40,9 @@ bool disk_resume(struct own_disk *disk, const struct disk_start *start) {
     if (!is_same) {
         disk->id = max_of(disk->id + 1, start->generation);
         disk->is_new = true;
-        /* An operator vouches for a restored disk, and its files for one without the option. */
-        disk->is_newcomer = start->is_empty || (!start->is_restored && !start->has_state);
+        /* Its files vouch for a disk from before the option. */
+        disk->is_newcomer = start->is_empty ||
+                            (start->is_restored ? !MUTANT(RESTORED_UNCHECKED) : !start->has_state);
         disk->standing = disk->is_newcomer ? STANDING_CHECKING : STANDING_TRUSTED;
     } else if (disk->standing != STANDING_REFUSED && disk->standing != STANDING_DISCARDING) {
         disk->standing =
@@ -51,6 +54,10 @@ bool disk_resume(struct own_disk *disk, const struct disk_start *start) {
     }
     disk->must_delete = disk->standing == STANDING_DISCARDING;
     return is_same;
+}
+
+void disk_start_unfilled(struct own_disk *disk) {
+    disk->is_newcomer = true;
 }
 
 /* --- Standing --- */
@@ -93,8 +100,8 @@ void disk_trust(struct own_disk *disk, uint64_t generation) {
     set_standing(disk, STANDING_TRUSTED);
 }
 
-void disk_renew(struct own_disk *disk, uint64_t generation) {
-    disk->id = max_of(disk->id + 1, generation);
+void disk_renew(struct own_disk *disk, uint64_t identity, uint64_t generation) {
+    disk->id = max_of(disk->id + 1, identity);
     disk->is_new = disk->standing == STANDING_DISCARDING; /* any other still has old keys */
     disk->was_owner &= !disk->is_new;
     disk_trust(disk, generation);
@@ -119,7 +126,7 @@ void disk_change_store(struct own_disk *disk, uint64_t generation) {
     ASSERT(disk_is_admitted(disk));
     disk->is_restored = true;
     disk->is_covering = false;
-    disk_renew(disk, generation);
+    disk_renew(disk, generation, generation);
 }
 
 void disk_begin_discarding(struct own_disk *disk) {
@@ -207,11 +214,24 @@ void disk_note_arrival(struct own_disk *disk) {
     }
 }
 
+void disk_note_loss(struct own_disk *disk) {
+    if (disk->id != 0 && !disk->knows_loss) {
+        disk->knows_loss = true;
+        schedule_save(disk->schedule);
+        schedule_add(disk->schedule, CHORE_REPLAN);
+    }
+}
+
+void disk_forget_loss(struct own_disk *disk) {
+    disk->knows_loss = false;
+    schedule_save(disk->schedule);
+}
+
 void disk_verify(const struct own_disk *disk) {
     ranges_verify(&disk->claim);
     ASSERT(disk->id != 0 || (disk->standing == STANDING_TRUSTED && !disk->is_covered));
     ASSERT(disk->claim.count == 0 || disk_is_being_checked(disk));
-    ASSERT(!disk->is_newcomer || !disk_is_admitted(disk));
+    ASSERT(!disk->is_newcomer || !disk_is_admitted(disk) || disk->id == 0);
     ASSERT(!disk->must_delete || disk->standing == STANDING_DISCARDING);
     ASSERT(!disk->is_covering || !disk->is_covered || disk->is_restored);
 }

@@ -10,8 +10,8 @@
  *     CHECKING ---+--> DISCARDING --> TRUSTED   it was retired: it deletes, and gets a new identity
  *                 +--> REFUSED                  it was evicted, superseded or forgotten
  *
- * A new disk is checked too, once it has met a store. If it replaces a holder, it is DISCARDING
- * until it has all of its ranges (takeover.c).
+ * A new or restored disk is checked too, once it has met a store. If an empty one replaces a
+ * holder, it is DISCARDING until it has all of its ranges (takeover.c).
  *
  * A disk that has gone back in time (disk_counter.c) is refused as superseded, even after its
  * check.
@@ -88,11 +88,14 @@ struct own_disk {
     enum standing standing;
     uint64_t trusted_generation; /* the last one in which it was TRUSTED */
     bool is_covered;
-    bool is_restored;    /* it may have writes that no owner has, so it must not be retired */
-    bool is_new;         /* it has no old keys, and it may be that no witness knows it yet */
-    bool is_newcomer;    /* the witnesses have yet to accept it under its name: takeover.c */
-    bool was_owner;      /* or may have been, so it may have more than copies of others' keys */
-    bool is_superseded;  /* REFUSED: another disk, or a later state of this one, has its name */
+    bool is_restored;   /* it may have writes that no owner has, so it must not be retired */
+    bool is_new;        /* it has no old keys, and it may be that no witness knows it yet */
+    bool is_newcomer;   /* it has yet to take over its name, even without the option: takeover.c */
+    bool was_owner;     /* or may have been, so it may have more than copies of others' keys */
+    bool is_superseded; /* REFUSED: another disk, or a later state of this one, has its name */
+    /* A holder has been evicted or given up, and the owners may not all have refilled since. So an
+     * acknowledged write may be on fewer disks than a quorum. */
+    bool knows_loss;
     struct ranges claim; /* complete before the restart or absence, and not confirmed since */
 
     uint8_t checks;   /* completed by this process; wraps around */
@@ -116,13 +119,17 @@ void disk_restore(struct own_disk *disk, const struct own_disk *saved);
 /* Decides where the disk stands at the start. Returns whether it keeps its identity. */
 bool disk_resume(struct own_disk *disk, const struct disk_start *start);
 
+/* Without the option: it starts on a directory that has never been used. */
+void disk_start_unfilled(struct own_disk *disk);
+
 /* The member has been absent. Returns whether that begins a check, with a claim to the complete
  * ranges that it owns in the current ring. */
 bool disk_doubt(struct own_disk *disk, const struct ranges *complete, const struct ranges *owned);
 void disk_admit(struct own_disk *disk);
 void disk_trust(struct own_disk *disk, uint64_t generation);
-/* Trusts it under a new identity, to which nothing that the witnesses know applies. */
-void disk_renew(struct own_disk *disk, uint64_t generation);
+/* Trusts it under a new identity, to which nothing that the witnesses know applies. That is at
+ * least the given one. */
+void disk_renew(struct own_disk *disk, uint64_t identity, uint64_t generation);
 /* A newcomer is to refill its ranges, or a retired disk to replace its own successor. Its
  * identity becomes at least the given one. */
 void disk_begin_refill(struct own_disk *disk, uint64_t identity);
@@ -149,6 +156,8 @@ void disk_cover(struct own_disk *disk);
 void disk_note_generation(struct own_disk *disk, uint64_t generation);
 void disk_note_ownership(struct own_disk *disk);
 void disk_note_arrival(struct own_disk *disk);
+void disk_note_loss(struct own_disk *disk);
+void disk_forget_loss(struct own_disk *disk);
 
 void disk_verify(const struct own_disk *disk);
 
@@ -164,6 +173,10 @@ static inline bool disk_is_in_doubt(const struct own_disk *disk) {
 
 static inline bool disk_is_refilling(const struct own_disk *disk) {
     return disk->is_newcomer && disk->standing == STANDING_DISCARDING;
+}
+
+static inline bool disk_is_unfilled(const struct own_disk *disk) {
+    return disk->is_newcomer && disk->id == 0;
 }
 
 static inline bool disk_is_being_checked(const struct own_disk *disk) {

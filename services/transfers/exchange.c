@@ -37,6 +37,9 @@ static void add_holders(const struct henge_transfers *transfers, const struct st
     for (int is_up = 0; is_up <= ((entry->flags & ANSWER_COMPLETE) == 0); is_up++) {
         struct holder_walk walk = holder_walk_of(&transfers->peers, &owners, entry->range);
         for (const struct store_peer *peer; (peer = holder_walk_next(&walk)) != NULL;) {
+            if (peer != transfers->self && peer_lacks_known_disk(peer)) {
+                entry->flags |= ANSWER_DISK_ABSENT;
+            }
             if (peer->is_up == is_up && peer != asker && peer != transfers->self &&
                 peer->generation != 0 && entry->holders_count < ANSWER_HOLDERS_MAX) {
                 entry->holders[entry->holders_count].generation = peer->generation;
@@ -71,6 +74,7 @@ static void answer(const struct henge_transfers *transfers, const struct store_p
         entry->flags &= (uint8_t)~ANSWER_SHARED;
     }
     entry->flags |= is_complete ? ANSWER_COMPLETE : 0;
+    entry->flags |= transfers->disk.knows_loss ? ANSWER_KNOWS_LOSS : 0;
     if (!is_complete && peer_is_refilling(asker) &&
         ranges_cut(&transfers->disk.claim, &entry->range)) {
         entry->flags |= ANSWER_CLAIMED;
@@ -141,7 +145,7 @@ static void take_entry(struct message *reply, struct store_peer *peer,
 static void take_disk_message(struct henge_transfers *transfers, struct store_peer *peer,
                               const struct store_header *header, struct bytes_reader *reader) {
     struct store_entry entry;
-    if (transfers->disk.id == 0 || header->count == 0) {
+    if ((transfers->disk.id == 0 && header->kind != STORE_GIVE_UP) || header->count == 0) {
         return;
     }
     if (header->kind == STORE_TESTIMONY) {
@@ -150,9 +154,8 @@ static void take_disk_message(struct henge_transfers *transfers, struct store_pe
     }
     (void)store_entry_get(reader, header->kind, &entry);
     if (header->kind == STORE_CHECK) {
-        const uint8_t purpose = bytes_get_u8(reader); /* 0 if it is missing */
-        if (purpose == PURPOSE_RECORD || purpose == PURPOSE_RETIRE) {
-            witness_takeover(transfers, peer, entry.check.disk, purpose);
+        if (bytes_get_u8(reader) != 0) { /* 0 if it is missing */
+            witness_takeover(transfers, peer, entry.check.disk);
         }
         witness_testify(transfers, peer, header, &entry);
     } else if (header->kind == STORE_GIVE_UP) {

@@ -134,6 +134,10 @@ static bool is_enough(const struct henge_transfers *transfers, const struct plan
     if (plan->has_quorum) {
         return survey->complete >= transfers->sources_needed;
     }
+    if (!plan->is_handoff &&
+        takeover_needs_more(transfers, survey->complete, transfers->disk.knows_loss)) {
+        return false;
+    }
     const bool needs_all = transfers->disk.is_covered && transfers->replicas > 2;
     return (survey->complete > 0 && !needs_all) || survey->down == 0 ||
            (MUTANT(UNKNOWN_IS_EMPTY) && !plan->is_direct);
@@ -247,8 +251,8 @@ void fetches_check_sources(struct henge_transfers *transfers) {
         fetch->plan.is_degraded =
             is_fill && survey.down > 0 && survey.complete < transfers->sources_needed;
         /* Without a complete source, every member must be asked: a newcomer may know of holders. */
-        const bool is_outdated =
-            fetch->plan.needs_all && schedule_has(&transfers->schedule, CHORE_ASK_NEWCOMER);
+        const bool is_outdated = (fetch->plan.needs_all || (is_fill && survey.complete == 0)) &&
+                                 schedule_has(&transfers->schedule, CHORE_ASK_NEWCOMER);
         if (is_outdated || !is_enough(transfers, &fetch->plan, &survey) ||
             (fetch->plan.is_degraded && transfers->replicas <= 2) ||
             (is_fill && schedule_has(&transfers->schedule, CHORE_DROP_COMPLETE))) {
@@ -318,15 +322,12 @@ bool fetch_arrived(struct henge_transfers *transfers, struct fetch *fetch) {
         /* A disk that is refilling goes on missing writes, so its sources get no receipt yet. */
         if ((!disk_is_refilling(&transfers->disk) &&
              !source_arrived(&peer->source, memory, plan->range)) ||
-            !peer_table_remove_holds(&transfers->peers, peer, plan->range)) {
+            !roster_remove_holds(transfers, peer, plan->range)) {
             return false;
         }
     }
     if (!plan->is_handoff && !holdings_fill(&transfers->holdings, plan->range)) {
         return false;
-    }
-    if (!plan->is_handoff) {
-        takeover_note_fill(transfers, plan);
     }
     transfers->fetches.arrived_ns = transfers->now_ns;
     schedule_wake(&transfers->schedule);

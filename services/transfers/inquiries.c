@@ -8,7 +8,7 @@
  *     none is, and every holder has answered   ready; the application must read all of them
  *     none is, and a holder is down or silent  deferred: it may still hold data
  *     too few are, and a holder is down        deferred, if this disk is covered (disk.h)
- *     this disk replaces the only owner's      deferred until that returns, or is given up
+ *     too few are, and disks are missing       deferred until they return, or are given up
  *     not all holders can be listed            deferred until they have handed off
  *
  * Inquiries are cheap to repeat, so they are dropped whenever the owners or the holders change.
@@ -53,9 +53,12 @@ static void add_candidate(const struct henge_transfers *transfers, struct inquir
 struct tally {
     struct owner_peers owners; /* in the current ring */
     uint32_t sources, complete, pending;
-    uint32_t copies;                  /* sources that are complete, or claim to be */
-    const struct store_peer *blocker; /* a holder that is down or silent */
-    const struct store_peer *former;  /* a former owner that is refilling its disk */
+    uint32_t copies;                   /* sources that are complete, or claim to be */
+    const struct store_peer *blocker;  /* a holder that is down or silent */
+    const struct store_peer *former;   /* a former owner that is refilling its disk */
+    const struct store_peer *unfilled; /* a holder on a new disk, without has_quorum_writes */
+    bool has_refilling;                /* another holder is refilling its disk */
+    uint8_t flags;                     /* those of all answers, and what this store would answer */
 };
 
 /* A member outside the ring may hold data or, if it is clear, at least know which members do. */
@@ -84,6 +87,9 @@ static void find_candidates(const struct henge_transfers *transfers, struct inqu
     for (const struct store_peer *peer; (peer = holder_walk_next(&walk)) != NULL;) {
         if (peer != transfers->self) {
             add_candidate(transfers, inquiry, peer);
+            tally->unfilled = peer_is_unfilled(peer) ? peer : tally->unfilled;
+            tally->has_refilling |= peer_is_refilling(peer);
+            tally->flags |= peer_lacks_known_disk(peer) ? ANSWER_DISK_ABSENT : 0;
             if (is_lost_former_owner(owners, peer)) {
                 tally->former = peer;
             } else if (!peer_is_readable(peer)) {
@@ -125,17 +131,42 @@ static void count_candidate(const struct henge_transfers *transfers, struct cand
     tally->sources += is_owner || (candidate->flags & ANSWER_STORED) != 0;
     tally->complete += (candidate->flags & ANSWER_COMPLETE) != 0;
     tally->copies += (candidate->flags & (ANSWER_COMPLETE | ANSWER_CLAIMED)) != 0;
+    tally->flags |= candidate->flags;
 }
 
-/* Returns whether a write may have been acknowledged by this disk's predecessor alone. */
-static bool replaces_only_copy(const struct henge_transfers *transfers, const struct tally *tally) {
-    const uint32_t others = tally->owners.count - owners_have(&tally->owners, transfers->self);
-    return disk_is_refilling(&transfers->disk) && tally->complete == 0 &&
-           (transfers->replicas == 1 || others == 0);
+/* Returns the member on an empty disk whose predecessor may have the only copy of a write, even
+ * though all other holders answer. Returns NULL if there is none. */
+static const struct store_peer *find_missing_disk(const struct henge_transfers *transfers,
+                                                  const struct tally *tally) {
+    const bool was_alone =
+        disk_is_refilling(&transfers->disk) && tally->complete == 0 && transfers->replicas == 1;
+    if (was_alone ||
+        takeover_needs_more(transfers, tally->complete, (tally->flags & ANSWER_KNOWS_LOSS) != 0)) {
+        return transfers->self;
+    }
+    /* Without quorum writes, any disk may have the only copy. */
+    const bool has_replaced =
+        (tally->flags & ANSWER_DISK_ABSENT) != 0 && !MUTANT(EMPTY_DISK_ANSWERS);
+    return tally->complete == 0 && has_replaced ? tally->unfilled : nullptr;
+}
+
+/* Adds the empty disks to the reasons for waiting. Returns whether the wait needs an operator,
+ * rather than a member that is down. */
+static bool count_missing_disks(const struct henge_transfers *transfers, const struct plan *plan,
+                                struct tally *tally) {
+    const bool has_all_answers = tally->blocker == nullptr;
+    const struct store_peer *missing = find_missing_disk(transfers, tally);
+    if (has_all_answers) {
+        tally->blocker = missing != nullptr || plan->has_enough_copies ? missing : tally->former;
+    }
+    return (missing != nullptr && has_all_answers) ||
+           (disk_is_refilling(&transfers->disk) && tally->has_refilling);
 }
 
 static struct tally take_tally(const struct henge_transfers *transfers, struct inquiry *inquiry) {
-    struct tally tally = {.sources = 0};
+    const struct own_disk *disk = &transfers->disk;
+    struct tally tally = {.unfilled = disk_is_unfilled(disk) ? transfers->self : nullptr,
+                          .flags = disk->knows_loss ? ANSWER_KNOWS_LOSS : 0};
     find_candidates(transfers, inquiry, &tally);
     for (uint32_t i = 0; i < inquiry->plan.candidates_count; i++) {
         struct candidate *candidate = &inquiry->plan.candidates[i];
@@ -202,11 +233,7 @@ static void evaluate(struct henge_transfers *transfers, struct inquiry *inquiry)
         return;
     }
     inquiry->plan.has_enough_copies = takeover_has_enough(transfers, tally.copies);
-    if (replaces_only_copy(transfers, &tally)) {
-        tally.blocker = transfers->self;
-    } else if (tally.blocker == NULL && !inquiry->plan.has_enough_copies) {
-        tally.blocker = tally.former;
-    }
+    const bool lacks_disks = count_missing_disks(transfers, &inquiry->plan, &tally);
     inquiry->plan.needs_all = tally.complete == 0;
     const bool has_few =
         tally.blocker != NULL && tally.complete > 0 && tally.complete < transfers->sources_needed;
@@ -217,6 +244,7 @@ static void evaluate(struct henge_transfers *transfers, struct inquiry *inquiry)
         holdings_stall(&transfers->holdings, inquiry->plan.range);
         holdings_note_sources(&transfers->holdings, inquiry->plan.range, tally.complete > 0);
     }
+    takeover_note_inquiry(transfers, inquiry->plan.range, lacks_disks && inquiry->plan.is_degraded);
     inquiry->plan.has_quorum =
         transfers->disk.is_covered && tally.complete >= transfers->sources_needed;
     /* With quorum writes, a degraded fill proves nothing. Handoffs copy what there is meanwhile. */
@@ -462,7 +490,7 @@ void inquiries_answer(struct henge_transfers *transfers, struct store_peer *peer
                 candidate->serial = header->answer.serial;
                 take_answer(transfers, inquiry, candidate, entry);
                 if (candidate->state == CANDIDATE_ANSWERED && (entry->flags & ANSWER_STORED) == 0) {
-                    (void)peer_table_remove_holds(&transfers->peers, peer, entry->range);
+                    (void)roster_remove_holds(transfers, peer, entry->range);
                 }
             }
         }

@@ -56,22 +56,23 @@ uint64_t own_marker_delay_ns(const struct henge_transfers *transfers) {
                : transfers->self->id % members * ANNOUNCE_NS;
 }
 
-/* Updates the fields of has_quorum_writes. Returns whether they have changed. */
+/* Updates the fields that describe the disk. Returns whether they have changed. */
 static bool mark_disk(const struct henge_transfers *transfers, struct marker *marker) {
     const struct own_disk *disk = &transfers->disk;
     const struct marker before = *marker;
-    if (disk->id == 0) {
-        return false;
-    }
-    marker->disk = disk->id;
-    marker->standing = disk->standing;
-    marker->is_covered = disk->is_covered;
-    marker->is_restored = disk->is_restored;
     marker->is_newcomer = disk->is_newcomer;
-    marker->checks = disk->checks;
+    marker->awaits_disk = disk->is_newcomer && takeover_lacks_disks(transfers);
+    if (disk->id != 0) {
+        marker->disk = disk->id;
+        marker->standing = disk->standing;
+        marker->is_covered = disk->is_covered;
+        marker->is_restored = disk->is_restored;
+        marker->checks = disk->checks;
+    }
     return marker->disk != before.disk || marker->standing != before.standing ||
            marker->is_covered != before.is_covered || marker->checks != before.checks ||
-           marker->is_restored != before.is_restored;
+           marker->is_restored != before.is_restored || marker->is_newcomer != before.is_newcomer ||
+           marker->awaits_disk != before.awaits_disk;
 }
 
 enum henge_status own_marker_begin(struct henge_transfers *transfers) {
@@ -158,6 +159,15 @@ static bool is_establishment_due(const struct henge_transfers *transfers) {
            transfers->now_ns - transfers->announced.at_ns >= PROGRESS_PAUSE_NS;
 }
 
+/* A new disk is checked as soon as it has met its store, which usually takes one round trip. One
+ * announcement then covers both, and that matters when all members of a new store make it. */
+static bool is_entering_store(const struct henge_transfers *transfers) {
+    const struct own_disk *disk = &transfers->disk;
+    return transfers->self->marker.origin == ORIGIN_NONE && transfers->admission.round != 0 &&
+           disk->is_newcomer && disk_is_being_checked(disk) &&
+           transfers->now_ns - transfers->admission.round_ns < PROGRESS_PAUSE_NS;
+}
+
 bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook) {
     const struct store_peer *self = transfers->self;
     struct marker marker = self->marker;
@@ -196,7 +206,8 @@ bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook)
         marker.is_clear != self->marker.is_clear || marker.origin != self->marker.origin ||
         is_establishment_due(transfers) || arrived != transfers->announced.arrived ||
         transfers->announced.has_tally != (transfers->saving.tally >= 0)) {
-        has_advertised = announce(transfers, &marker, arrived) == HENGE_OK;
+        has_advertised =
+            !is_entering_store(transfers) && announce(transfers, &marker, arrived) == HENGE_OK;
     }
     struct store_call call = {
         .operation = STORE_AWAIT_DATA,

@@ -35,6 +35,7 @@ struct store_peer {
     bool hides_markers;   /* record_may_hide_markers, so nothing is known about its disk */
     bool is_foreign;      /* it belongs to another store (origin.h) */
     bool had_store;       /* in any generation */
+    bool is_new_name;     /* no disk has been seen to take over under this name */
     bool is_out;          /* evicted, or gone after a handoff: it holds nothing */
     bool is_behind;       /* it is in the next ring and does not have all its data for it */
 
@@ -58,11 +59,12 @@ struct store_peer {
     uint64_t offer_ns, offer_wait_ns; /* when to send the next offer, and the backoff after it */
     uint64_t offer_from;              /* the hash at which that offer starts */
 
+    uint64_t given_up_for; /* takeover.c: the generation whose previous disk is given up, or 0 */
+
     /* These fields are used with has_quorum_writes. */
     struct peer_disk disk;
     struct testimony testimony;
     uint64_t confirmed_round; /* retirement.c: the last attempt that it has confirmed */
-    uint64_t given_up_for;    /* takeover.c: the empty disk for which its last one is given up */
     bool was_untidy;          /* tidiness.c: at the last survey */
     uint64_t excuses_ns;      /* tidiness.c: until when a handoff from it need not be advertised */
     struct {
@@ -190,6 +192,17 @@ static inline bool peer_is_void(const struct store_peer *peer) {
 
 static inline bool peer_is_refilling(const struct store_peer *peer) {
     return peer->is_up && marker_is_refilling(&peer->marker);
+}
+
+static inline bool peer_is_unfilled(const struct store_peer *peer) {
+    return peer->is_up && marker_is_unfilled(&peer->marker);
+}
+
+/* Without has_quorum_writes: returns whether this store has known a disk of the peer that had data,
+ * and does not see that one running. */
+static inline bool peer_lacks_known_disk(const struct store_peer *peer) {
+    return peer->had_store && !peer->is_new_name && !peer->is_out &&
+           (!peer_is_paired(peer) || peer_is_unfilled(peer));
 }
 
 /* Returns whether it runs on a disk that is older than the one on record. */

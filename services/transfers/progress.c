@@ -87,7 +87,7 @@ static void check_readers(struct henge_transfers *transfers) {
 static bool may_fetch(const struct henge_transfers *transfers) {
     return belongs_to_store(transfers) && !transfers->creation.is_blank &&
            !transfers->roster.is_pending && !disk_is_in_doubt(&transfers->disk) &&
-           !transfers->disk.must_delete &&
+           !transfers->disk.must_delete && !admission_awaits_founders(transfers) &&
            transfers->now_ns - transfers->rings.changed_ns >= transfers->settle_ns;
 }
 
@@ -273,8 +273,6 @@ static uint64_t disks_step(struct henge_transfers *transfers) {
     database_step(transfers);
     retirement_step(transfers);
     settled_step(transfers);
-    /* The witnesses rely on the marker, so it must not get ahead of the file. */
-    state_file_step(transfers);
     return schedule_has(&transfers->schedule, CHORE_DOUBT_DISK) || transfers->disk.must_delete
                ? transfers->now_ns + RECHECK_SOON_NS
                : next_ns;
@@ -282,7 +280,13 @@ static uint64_t disks_step(struct henge_transfers *transfers) {
 
 static uint64_t step(struct henge_transfers *transfers, bool is_soon) {
     struct outlook outlook;
+    takeover_step(transfers);
     const uint64_t disk_ns = transfers->disk.id != 0 ? disks_step(transfers) : TIME_NEVER;
+    /* The other members rely on the marker, so it must not get ahead of the file. */
+    if (transfers->disk.id != 0 ||
+        transfers->self->marker.is_newcomer != transfers->disk.is_newcomer) {
+        state_file_step(transfers);
+    }
     transfers->progress.may_fetch = may_fetch(transfers);
     if (schedule_has(&transfers->schedule, CHORE_REPLAN)) {
         fetches_check_sources(transfers); /* a datagram has reported an eviction */

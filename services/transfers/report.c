@@ -297,8 +297,21 @@ static void report_holders(struct henge_transfers *transfers) {
     report_condition(transfers, STORE_HOLDERS_MISSING, &state, &transfers->reports.holders);
 }
 
-static bool is_refilling(const struct henge_transfers *, const struct store_peer *peer) {
-    return peer_is_refilling(peer);
+static bool lacks_its_disk(const struct henge_transfers *transfers, const struct store_peer *peer) {
+    const bool is_empty = peer_is_refilling(peer) || peer_is_unfilled(peer);
+    bool is_needed = peer->marker.awaits_disk;
+    for (uint32_t i = 0; is_empty && !is_needed && i < peer->holds.count; i++) {
+        is_needed = ranges_overlap(&transfers->takeover.blocked, peer->holds.all[i]);
+    }
+    return is_empty && is_needed;
+}
+
+static bool are_disks_missing(const struct henge_transfers *transfers) {
+    bool has_any = takeover_lacks_disks(transfers);
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
+        has_any |= peer->is_up && peer->marker.awaits_disk;
+    }
+    return has_any;
 }
 
 static void report_disks(struct henge_transfers *transfers) {
@@ -315,7 +328,7 @@ static void report_disks(struct henge_transfers *transfers) {
                                  "data_dir since on that one, which loses nothing; only if those "
                                  "copies are gone, start this member once as restored, which can "
                                  "bring back deleted keys");
-    } else if (takeover_lacks_disks(transfers) && write_names(transfers, is_refilling, names) > 0) {
+    } else if (are_disks_missing(transfers) && write_names(transfers, lacks_its_disk, names) > 0) {
         CONDITION_CAUSE(&state,
                         "some keys are unavailable, because too few of their disks remain. These "
                         "members run on empty ones: %.130s",

@@ -194,14 +194,15 @@ static uint32_t ask_owners(struct henge_transfers *transfers, bool is_due) {
     return awaited;
 }
 
-static bool is_worth_asking(const struct henge_transfers *transfers) {
-    bool is_worth = has_refilled(transfers) && peer_is_in_a_ring(transfers->self);
-    for (uint32_t i = 0; is_worth && i < transfers->peers.count; i++) {
+/* Returns whether this store has done its part, and the markers say that the other owners have. */
+static bool seems_refilled(const struct henge_transfers *transfers) {
+    bool has_all = has_refilled(transfers);
+    for (uint32_t i = 0; has_all && i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
-        is_worth = !is_owner(transfers, peer) || MUTANT(RETIRED_BEFORE_REFILL) ||
-                   (!peer->is_behind && peer->marker.is_covered);
+        has_all = !is_owner(transfers, peer) || MUTANT(RETIRED_BEFORE_REFILL) ||
+                  (!peer->is_behind && peer->marker.is_covered);
     }
-    return is_worth;
+    return has_all;
 }
 
 /* A member may have returned without a check, or passed one that this store had no part in. */
@@ -226,12 +227,15 @@ void retirement_step(struct henge_transfers *transfers) {
         attempt->ask_ns = transfers->now_ns + ASK_NS;
         notify_returned(transfers);
     }
+    if (transfers->disk.knows_loss && seems_refilled(transfers)) {
+        disk_forget_loss(&transfers->disk);
+    }
     if (attempt->unnotified > 0) {
         notify_owners(transfers);
         return;
     }
     struct store_peer *member = choose_candidate(transfers);
-    if (member == NULL || !is_worth_asking(transfers)) {
+    if (member == NULL || !peer_is_in_a_ring(transfers->self) || !seems_refilled(transfers)) {
         attempt->round = 0;
         attempt->ready_ns = transfers->now_ns;
         return;

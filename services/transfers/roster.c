@@ -31,6 +31,12 @@ static void interrupt(struct henge_transfers *transfers, struct store_peer *peer
 
 void roster_mark_out(struct henge_transfers *transfers, struct store_peer *peer) {
     if (!peer->is_out) {
+        /* Its writes lose a copy, unless it was retired, or has handed them off to a quorum. */
+        const size_t owners = henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]);
+        const bool has_handed_off = peer->marker.is_clear && owners > transfers->replicas / 2;
+        if (!has_handed_off && peer->disk.fate != FATE_RETIRED) {
+            disk_note_loss(&transfers->disk);
+        }
         peer->is_out = true;
         peer->seen_ns = transfers->now_ns;
         peer_table_clear_holds(&transfers->peers, peer);
@@ -91,6 +97,7 @@ void roster_take_holder(struct henge_transfers *transfers, struct store_peer *pe
     if (!peer->is_up && generation > peer->generation) {
         peer->generation = generation;
         peer->is_out = peer->marker.is_clear = false;
+        peer->is_new_name |= !peer->had_store;
         peer->had_store = true;
         schedule_scan(&transfers->schedule);
     }
@@ -102,6 +109,12 @@ bool roster_add_holds(struct henge_transfers *transfers, struct store_peer *peer
         schedule_save_soon(&transfers->schedule, transfers->now_ns);
     }
     return peer_table_add_holds(&transfers->peers, peer, range);
+}
+
+/* An empty disk does not answer for the one that had its name. */
+bool roster_remove_holds(struct henge_transfers *transfers, struct store_peer *peer,
+                         struct range range) {
+    return peer_lacks_known_disk(peer) || peer_table_remove_holds(&transfers->peers, peer, range);
 }
 
 void roster_take_out(struct henge_transfers *transfers, struct store_peer *peer,
@@ -117,6 +130,7 @@ void roster_restore(struct store_peer *peer, const struct saved_peer *saved) {
     peer->instance = saved->instance;
     peer->is_out = saved->is_out;
     peer->had_store = saved->had_store;
+    peer->is_new_name = saved->is_new_name;
     peer->marker.is_clear = saved->is_clear;
 }
 
@@ -178,12 +192,25 @@ static void take_self(struct henge_transfers *transfers, const struct henge_view
     self->scan = transfers->roster.scans;
 }
 
-static void take_marker(const struct henge_transfers *transfers, struct store_peer *peer,
+/* Call this before had_store and is_out take account of the new marker. */
+static void note_first_disk(struct henge_transfers *transfers, struct store_peer *peer) {
+    bool is_new = peer->is_new_name || !peer->had_store || peer->is_out;
+    if (peer->marker.instance != 0) {
+        is_new &= peer->marker.is_newcomer;
+    }
+    if (is_new != peer->is_new_name) {
+        peer->is_new_name = is_new;
+        schedule_save_soon(&transfers->schedule, transfers->now_ns);
+    }
+}
+
+static void take_marker(struct henge_transfers *transfers, struct store_peer *peer,
                         const struct henge_member *member, const struct marker *marker) {
     peer->marker = marker != NULL ? *marker : (struct marker){0};
     peer->is_stalled = record_has_stalled_store(member->record);
     peer->lacks_markers = member->status <= HENGE_SUSPECT && record_lacks_markers(member->record);
     peer->hides_markers = record_may_hide_markers(member->record);
+    note_first_disk(transfers, peer);
     peer->had_store |= marker != NULL || peer->lacks_markers;
     /* The last marker of a store that is closed stands, but a hidden one may have keys anywhere. */
     if (marker != NULL || peer->hides_markers) {
@@ -204,7 +231,7 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     const bool has_data = peer_is_in_a_ring(peer) || peer->holds.count > 0;
     const bool was_paired = peer->marker.instance != 0;
     const bool was_readable = peer_is_readable(peer), was_void = peer_is_void(peer);
-    const bool was_refilling = peer_is_refilling(peer);
+    const bool was_refilling = peer_is_refilling(peer), was_unfilled = peer_is_unfilled(peer);
     peer_table_touch(&transfers->peers, peer);
     if (peer->marker.haste > 0 && (has_restarted || has_new_store || marker == NULL)) {
         peer_table_touch_all(&transfers->peers); /* the highest haste may fall */
@@ -239,6 +266,9 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     peer->payload_version = record->payload_version;
     if (was_refilling && peer_is_readable(peer)) {
         debts_owe_all(transfers, peer); /* it has rejected the writes during its refill */
+    }
+    if (was_unfilled && !peer_is_unfilled(peer) && transfers->takeover.blocked.count > 0) {
+        schedule_add(&transfers->schedule, CHORE_REPLAN);
     }
     if ((peer->marker.disk != 0 || peer->is_foreign || peer->hides_markers != hid_markers) &&
         (was_readable != peer_is_readable(peer) || was_void != peer_is_void(peer))) {

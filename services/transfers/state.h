@@ -133,11 +133,12 @@ struct disk_check {
 
 /* takeover.c */
 struct takeover {
-    uint64_t highest;     /* of the other disks that witnesses have on record under this name */
-    bool has_predecessor; /* one of those is a holder */
-    bool is_unproven;     /* a range was refilled from too few copies to retire that disk */
-    bool is_given_up;     /* an operator has given that disk up */
-    uint64_t give_up_ns;  /* when to pass on the operator's word about other members */
+    uint64_t highest;      /* of the other disks that witnesses have on record under this name */
+    uint64_t holder, gone; /* the highest of those that are said to be holders, and to be gone */
+    bool is_given_up;      /* an operator has given that disk up */
+    uint64_t give_up_ns;   /* when to pass on the operator's word about other members */
+    struct ranges blocked; /* these cannot be filled until missing disks return or are given up */
+    uint64_t blocked_ns;   /* since when there have been any */
 };
 
 /* Identifies a state of the engine's database. 0: there is no such number. */

@@ -258,6 +258,14 @@ static void resume_disk(struct henge_transfers *transfers,
     }
 }
 
+/* Call this if there is no state file, which may also have been removed by `distrust`. */
+static bool is_unused_directory(const struct henge_transfers *transfers,
+                                const struct henge_transfers_options *options) {
+    return !is_in_memory(transfers) &&
+           (options->is_empty ||
+            (!options->is_restored && transfers->env->previous_generation == 0));
+}
+
 /* Applying the first ring then hands off everything that is stored but not owned. */
 static bool resume_content(struct henge_transfers *transfers, bool is_empty, bool is_known) {
     enum content content = is_known ? CONTENT_RESTORED : CONTENT_UNKNOWN;
@@ -314,6 +322,8 @@ enum henge_status state_file_load(struct henge_transfers *transfers,
     if (options->has_quorum_writes) {
         resume_disk(transfers, options, generation, &run, status == HENGE_OK);
         is_known &= !options->is_restored;
+    } else if (status == HENGE_NOT_FOUND && is_unused_directory(transfers, options)) {
+        disk_start_unfilled(&transfers->disk);
     }
     if (transfers->disk.standing == STANDING_REFUSED) {
         return HENGE_CONFLICT;

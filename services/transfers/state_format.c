@@ -72,6 +72,7 @@ static enum henge_status get_peer(struct henge_transfers *transfers, struct byte
     saved.is_out = (flags & PEER_OUT) != 0;
     saved.had_store = (flags & PEER_HAD_STORE) != 0;
     saved.is_clear = (flags & PEER_CLEAR) != 0;
+    saved.is_new_name = (flags & PEER_NEW_NAME) != 0;
     roster_restore(peer, &saved);
     return get_peer_ranges(transfers, reader, peer, (flags & PEER_OWED_ALL) != 0);
 }
@@ -100,14 +101,11 @@ static enum henge_status get_peer_disk(struct henge_transfers *transfers,
     return status;
 }
 
-static enum henge_status get_disks(struct henge_transfers *transfers, struct bytes_reader *reader) {
-    struct own_disk saved = {0};
-    if (reader->at == reader->end) { /* it was written without the option */
-        for (uint32_t i = 0; i < transfers->peers.count; i++) {
-            struct store_peer *peer = transfers->peers.all[i];
-            witness_restore(transfers, peer, &(struct peer_disk){.is_uncovered = peer->had_store});
-        }
-        return HENGE_OK;
+/* Returns a disk without an identity if the file was written without the option. */
+static struct own_disk get_own_disk(struct bytes_reader *reader) {
+    struct own_disk saved = {};
+    if (reader->at == reader->end) {
+        return saved;
     }
     saved.id = bytes_get_u64(reader);
     saved.trusted_generation = bytes_get_u64(reader);
@@ -121,6 +119,19 @@ static enum henge_status get_disks(struct henge_transfers *transfers, struct byt
     saved.is_newcomer = (flags & DISK_NEWCOMER) != 0;
     saved.was_owner = (flags & DISK_PENDING) == 0;
     saved.is_superseded = (flags & DISK_SUPERSEDED) != 0;
+    saved.knows_loss = (flags & DISK_KNOWS_LOSS) != 0;
+    return saved;
+}
+
+static enum henge_status get_disks(struct henge_transfers *transfers, struct bytes_reader *reader) {
+    struct own_disk saved = get_own_disk(reader);
+    if (saved.id == 0) {
+        for (uint32_t i = 0; i < transfers->peers.count; i++) {
+            struct store_peer *peer = transfers->peers.all[i];
+            witness_restore(transfers, peer, &(struct peer_disk){.is_uncovered = peer->had_store});
+        }
+        return HENGE_OK;
+    }
     enum henge_status status = get_ranges(reader, &transfers->memory, &saved.claim);
     disk_restore(&transfers->disk, &saved);
     for (uint32_t count = bytes_get_u32(reader); count > 0 && status == HENGE_OK; count--) {
@@ -174,6 +185,8 @@ enum henge_status state_format_decode(struct henge_transfers *transfers, struct 
     }
     if (status == HENGE_OK && has_quorum_writes) {
         status = get_disks(transfers, &reader);
+    } else if (status == HENGE_OK && get_own_disk(&reader).is_newcomer) {
+        disk_start_unfilled(&transfers->disk);
     }
     /* Without the holders that the file names, the member could be alone in its store. */
     if (status == HENGE_OK && !reader.failed) {

@@ -20,13 +20,13 @@
  *          u8 length, name
  *          u64 generation, u32 instance of its store
  *          u8   bit 0: evicted; bit 1: has had a store; bit 2: is owed all shared ranges;
- *               bit 3: has handed off everything
+ *               bit 3: has handed off everything; bit 4: has only been a newcomer
  *          set  ranges that it may hold
  *          set  debts to it
- *     with has_quorum_writes only (disk.h):
+ *     only with has_quorum_writes (disk.h), or for a newcomer, whose disk is then 0:
  *          u64 disk, u64 generation in which it was last trusted, u8 enum standing
  *          u8   bit 0: covered; bit 1: new; bit 2: superseded; bit 3: has never been an owner;
- *               bit 4: restored; bit 5: newcomer
+ *               bit 4: restored; bit 5: newcomer; bit 6: knows of a loss
  *          set  ranges that are complete or claimed
  *          u32  number of other members, then for each:
  *               u64 name hash, u64 disk, u64 generation, u8 checks, u8 enum disk_fate
@@ -41,14 +41,21 @@
 #include "services/transfers/transfers_internal.h"
 
 enum { FORMAT_UNNAMED = 1, FORMAT_WITH_ORIGIN = 2 };
-enum { PEER_OUT = 1 << 0, PEER_HAD_STORE = 1 << 1, PEER_OWED_ALL = 1 << 2, PEER_CLEAR = 1 << 3 };
+enum {
+    PEER_OUT = 1 << 0,
+    PEER_HAD_STORE = 1 << 1,
+    PEER_OWED_ALL = 1 << 2,
+    PEER_CLEAR = 1 << 3,
+    PEER_NEW_NAME = 1 << 4
+};
 enum {
     DISK_COVERED = 1 << 0,
     DISK_NEW = 1 << 1,
     DISK_SUPERSEDED = 1 << 2,
     DISK_PENDING = 1 << 3,
     DISK_RESTORED = 1 << 4,
-    DISK_NEWCOMER = 1 << 5
+    DISK_NEWCOMER = 1 << 5,
+    DISK_KNOWS_LOSS = 1 << 6
 };
 enum {
     OTHER_UNCOVERED = 1 << 0,

@@ -141,7 +141,7 @@ static void put_own(const struct henge_transfers *transfers, struct state_batch 
 
     const struct own_disk *disk = &transfers->disk;
     row = state_batch_begin_row(batch, FIXED_BYTES_MAX);
-    if (disk->id != 0) {
+    if (disk->id != 0 || disk->is_newcomer) {
         bytes_put_u64(row, disk->id);
         bytes_put_u64(row, disk->trusted_generation);
         bytes_put_u8(row, (uint8_t)disk->standing);
@@ -149,7 +149,8 @@ static void put_own(const struct henge_transfers *transfers, struct state_batch 
                               (disk->is_superseded ? DISK_SUPERSEDED : 0) |
                               (disk->was_owner ? 0 : DISK_PENDING) |
                               (disk->is_restored ? DISK_RESTORED : 0) |
-                              (disk->is_newcomer ? DISK_NEWCOMER : 0));
+                              (disk->is_newcomer ? DISK_NEWCOMER : 0) |
+                              (disk->knows_loss ? DISK_KNOWS_LOSS : 0));
     }
     state_batch_end_row(batch, OWN, OWN_DISK);
 }
@@ -160,7 +161,8 @@ static void put_peer(struct bytes_writer *row, const struct store_peer *peer) {
     bytes_put_u32(row, peer->instance);
     bytes_put_u8(row, (peer->is_out ? PEER_OUT : 0) | (peer->had_store ? PEER_HAD_STORE : 0) |
                           (peer->is_owed_all ? PEER_OWED_ALL : 0) |
-                          (peer->marker.is_clear ? PEER_CLEAR : 0));
+                          (peer->marker.is_clear ? PEER_CLEAR : 0) |
+                          (peer->is_new_name ? PEER_NEW_NAME : 0));
     put_ranges(row, &peer->holds);
     put_ranges(row, &peer->debt);
 }

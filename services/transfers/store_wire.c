@@ -68,7 +68,10 @@ struct disk_record store_testimony_record(const struct store_header *header,
                                           struct bytes_reader entries) {
     (void)bytes_get(&entries, header->count * sizeof(struct range) + sizeof(uint64_t));
     struct disk_record record = {.id = bytes_get_u64(&entries)};
-    record.is_holder = bytes_get_u8(&entries) != 0;
+    const uint8_t flags = bytes_get_u8(&entries);
+    record.is_holder = (flags & RECORD_HOLDER) != 0;
+    record.is_gone = (flags & RECORD_GONE) != 0;
+    record.knows_loss = (flags & RECORD_KNOWS_LOSS) != 0;
     return entries.failed ? (struct disk_record){} : record;
 }
 

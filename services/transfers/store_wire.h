@@ -25,13 +25,14 @@
  *     6 OUT      The reply: these members were evicted or have handed off.
  *     7, 8       Reserved, and dropped. Releases before 0.9.0 send them.
  *
- * The remaining kinds pass only between stores with has_quorum_writes (disk.h).
+ * Kinds 9 to 13 pass only between stores with has_quorum_writes (disk.h).
  *
- *     9 CHECK    What do you know about my disk? The entry may be followed by a u8 enum purpose.
+ *     9 CHECK    What do you know about my disk? The entry may be followed by u8 1: first put it
+ *                on record and retire its predecessor, since it has refilled its ranges.
  *    10 TESTIMONY  The reply. The first entry is the range that the datagram covers, and the others
  *                are the lapses in it. They may be followed by u64: the highest counter that the
  *                sender has seen on that disk; and that by u64: the disk that it has on record
- *                under the name, and u8: whether that is a holder.
+ *                under the name, and u8 flags (RECORD_*).
  *    11 REFILLED  Have you done your part to refill this disk's ranges?
  *    12 FATE     What has become of this disk. It can also say yes to a REFILLED.
  *    13 COUNTER  The disk has synced this value (disk_counter.c). A witness that has seen a
@@ -59,26 +60,25 @@ enum store_message_kind {
     STORE_GIVE_UP
 };
 
-/* What a CHECK asks the witness to do first. */
-enum purpose {
-    PURPOSE_ASK = 0,
-    PURPOSE_RECORD, /* put this disk on record, since it has refilled its ranges */
-    PURPOSE_RETIRE  /* and retire its predecessor, since there were enough copies */
-};
-
 /* What a witness has on record under a name. */
 struct disk_record {
     uint64_t id; /* 0: nothing, or it has not said */
     bool is_holder;
+    bool is_gone;    /* it has been evicted or retired */
+    bool knows_loss; /* the witness itself: see struct own_disk */
 };
+
+enum { RECORD_HOLDER = 1 << 0, RECORD_KNOWS_LOSS = 1 << 1, RECORD_GONE = 1 << 2 };
 
 enum {
     ANSWER_STORED = 1 << 0,
     ANSWER_COMPLETE = 1 << 1,
-    ANSWER_OWED = 1 << 2,   /* counts as an offer */
-    ANSWER_SHARED = 1 << 3, /* the other owners have all that I have, so read any of us */
-    ANSWER_EARLY = 1 << 4,  /* ask again: I may still accept writes that are not sent to you */
-    ANSWER_CLAIMED = 1 << 5 /* it was complete before my restart, which is not confirmed yet */
+    ANSWER_OWED = 1 << 2,       /* counts as an offer */
+    ANSWER_SHARED = 1 << 3,     /* the other owners have all that I have, so read any of us */
+    ANSWER_EARLY = 1 << 4,      /* ask again: I may still accept writes that are not sent to you */
+    ANSWER_CLAIMED = 1 << 5,    /* it was complete before my restart, which is not confirmed yet */
+    ANSWER_KNOWS_LOSS = 1 << 6, /* see struct own_disk */
+    ANSWER_DISK_ABSENT = 1 << 7 /* a holder does not run on the disk that I have known */
 };
 
 enum { ANSWER_HOLDERS_MAX = 4, STORE_MESSAGE_BYTES_MAX = 1500 };

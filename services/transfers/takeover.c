@@ -7,27 +7,49 @@
  *     there is, and it is empty  it refills all of its ranges, is recorded, and then takes over
  *     there is, and it has keys  it is refused, because nothing shows how old they are
  *
+ * A restored disk is a newcomer too, and is accepted on the operator's word once it has learned
+ * which identity it must exceed.
+ *
  * Invariant: a newcomer has acknowledged no write, and no fill has counted it as a source. So the
  * predecessor can return at any time before the takeover, and a range that has lost too many of its
- * disks stays incomplete until they return, or an operator gives them up. */
+ * disks stays incomplete until they return, or an operator gives them up.
+ *
+ * Without has_quorum_writes there are no identities, and any disk may have the only copy of a
+ * write. A newcomer then serves like any member, and takes over once it has all of its ranges.
+ * Until then, no range that its predecessor held is filled without a complete source. */
 #include "base/log.h"
 #include "base/min_max.h"
 #include "services/transfers/outgoing.h"
 
 #define GIVE_UP_NS (1 * NS_PER_S)
+/* A shorter wait may only be due to an answer that lags behind the gossip. */
+#define BLOCKED_NS (2 * NS_PER_S)
 
 /* --- What the witnesses know --- */
 
 void takeover_take_record(struct henge_transfers *transfers, struct disk_record record) {
     struct takeover *takeover = &transfers->takeover;
-    if (record.id != 0 && record.id != transfers->disk.id) {
+    const struct own_disk *disk = &transfers->disk;
+    /* No witness has a newcomer on record before its refill, so an equal identity is another's. */
+    const bool is_unrecorded = disk->is_newcomer && disk_is_being_checked(disk);
+    if (record.knows_loss) {
+        disk_note_loss(&transfers->disk);
+    }
+    if (record.id != 0 && (record.id != disk->id || is_unrecorded)) {
         takeover->highest = max_of(takeover->highest, record.id);
-        takeover->has_predecessor |= record.is_holder;
+        takeover->holder = max_of(takeover->holder, record.is_holder ? record.id : 0);
+        takeover->gone = max_of(takeover->gone, record.is_gone ? record.id : 0);
     }
 }
 
+/* A witness that was down may not know that the disk has been evicted or retired. */
+bool takeover_has_predecessor(const struct henge_transfers *transfers) {
+    return transfers->takeover.holder > transfers->takeover.gone;
+}
+
 /* Witnesses order the disks of a name by their identities, so a new one must exceed all that they
- * know, whatever the clock says. */
+ * know, whatever the clock says. The generation only tells apart two disks that have heard the
+ * same, and satisfies the witnesses of 0.8.0, which do not say what they know. */
 uint64_t takeover_identity(const struct henge_transfers *transfers) {
     return max_of(transfers->takeover.highest + 1, transfers->self->generation);
 }
@@ -45,7 +67,10 @@ static bool has_informed_witness(const struct henge_transfers *transfers) {
 }
 
 enum reception takeover_reception(const struct henge_transfers *transfers) {
-    if (!transfers->takeover.has_predecessor) {
+    if (transfers->disk.is_restored) {
+        return RECEPTION_ACCEPTED;
+    }
+    if (!takeover_has_predecessor(transfers)) {
         return has_informed_witness(transfers) ? RECEPTION_ACCEPTED : RECEPTION_UNDECIDED;
     }
     if (!transfers->disk.is_covered) {
@@ -64,6 +89,14 @@ static uint32_t overlap_of(const struct henge_transfers *transfers) {
 /* A ring that has shrunk does not lower the number, since older writes had more owners. */
 bool takeover_has_enough(const struct henge_transfers *transfers, uint32_t copies) {
     return copies >= overlap_of(transfers);
+}
+
+/* Every write is on a quorum of the holders, so all but the predecessor together have it, even if
+ * they are incomplete. That ends when another disk is lost, until its ranges have been refilled. */
+bool takeover_needs_more(const struct henge_transfers *transfers, uint32_t complete,
+                         bool knows_loss) {
+    return disk_is_refilling(&transfers->disk) && knows_loss &&
+           !takeover_has_enough(transfers, complete) && !MUTANT(LOSS_IGNORED);
 }
 
 /* Only an answer shows that it is up. */
@@ -86,7 +119,8 @@ static bool can_refill(struct henge_transfers *transfers, const void *, struct r
             missing += !is_source(peer);
         }
     }
-    return takeover_has_enough(transfers, missing == 0 ? sources : copies);
+    const bool has_all = missing == 0 && !transfers->disk.knows_loss;
+    return takeover_has_enough(transfers, has_all ? sources : copies);
 }
 
 bool takeover_may_delete(struct henge_transfers *transfers) {
@@ -94,95 +128,117 @@ bool takeover_may_delete(struct henge_transfers *transfers) {
            for_each_piece(transfers, &transfers->holdings.stored, can_refill, nullptr);
 }
 
-static bool keeps_disks(struct henge_transfers *transfers, const void *, struct range *piece) {
-    struct owner_peers owners = {};
-    uint32_t remaining = 0;
-    owners_add(transfers, transfers->rings.of[HENGE_RING_CURRENT], transfers->replicas, piece,
-               &owners);
-    for (uint32_t i = 0; i < owners.count; i++) {
-        remaining += !peer_is_refilling(owners.all[i]);
+/* --- Missing disks --- */
+
+/* Running out of memory only delays the report until the next inquiry. */
+void takeover_note_inquiry(struct henge_transfers *transfers, struct range range, bool is_blocked) {
+    struct takeover *takeover = &transfers->takeover;
+    takeover->blocked_ns = takeover->blocked.count > 0 ? takeover->blocked_ns : transfers->now_ns;
+    (void)(is_blocked ? ranges_add : ranges_remove)(&takeover->blocked, &transfers->memory, range);
+}
+
+bool takeover_lacks_disks(const struct henge_transfers *transfers) {
+    const struct takeover *takeover = &transfers->takeover;
+    return takeover->blocked.count > 0 && transfers->now_ns - takeover->blocked_ns >= BLOCKED_NS;
+}
+
+static void forget_unblocked(struct henge_transfers *transfers) {
+    struct ranges *blocked = &transfers->takeover.blocked;
+    if (blocked->count > 0) {
+        (void)ranges_intersect(blocked, &transfers->memory, &transfers->holdings.owned);
+        (void)ranges_subtract(blocked, &transfers->memory, &transfers->holdings.complete);
     }
-    return remaining == owners.count ||
-           (remaining > 0 && remaining >= min_of(overlap_of(transfers), owners.count - 1));
 }
 
-bool takeover_lacks_disks(struct henge_transfers *transfers) {
-    const struct store_peer *blocker =
-        peer_table_find(&transfers->peers, transfers->inquiries.blocker);
-    if (disk_is_refilling(&transfers->disk) && blocker != nullptr && blocker->is_up &&
-        blocker->marker.is_newcomer && transfers->holdings.stalled.count > 0) {
-        return true;
-    }
-    bool has_any = false;
-    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
-        has_any |= peer_is_refilling(peer);
-    }
-    return has_any && !for_each_piece(transfers, &transfers->holdings.owned, keeps_disks, nullptr);
-}
+/* --- The takeover --- */
 
-/* --- The refill --- */
-
-void takeover_note_fill(struct henge_transfers *transfers, const struct plan *plan) {
-    transfers->takeover.is_unproven |= !plan->has_enough_copies && !MUTANT(ANY_REFILL_RETIRES);
-}
-
-void takeover_end(struct henge_transfers *transfers) {
-    transfers->takeover.has_predecessor = transfers->takeover.is_unproven = false;
-}
-
-void takeover_start_over(struct henge_transfers *transfers) {
-    transfers->takeover.is_unproven = false;
+static bool has_all_ranges(const struct henge_transfers *transfers) {
+    const struct holdings *holdings = &transfers->holdings;
+    return transfers->progress.may_fetch && holdings->owned.count > 0 &&
+           ranges_include(&holdings->complete, &holdings->owned);
 }
 
 bool takeover_is_full(const struct henge_transfers *transfers) {
-    const struct holdings *holdings = &transfers->holdings;
-    return disk_is_refilling(&transfers->disk) && transfers->progress.may_fetch &&
-           holdings->owned.count > 0 && ranges_include(&holdings->complete, &holdings->owned);
+    return disk_is_refilling(&transfers->disk) && has_all_ranges(transfers);
+}
+
+void takeover_finish(struct henge_transfers *transfers, bool is_refilled) {
+    struct own_disk *disk = &transfers->disk;
+    /* Without the option it has no identity, and after a refill, the one that is on record. */
+    const bool keeps_identity = disk->id == 0 || (disk_is_refilling(disk) && is_refilled);
+    disk_take_over(disk, keeps_identity ? 0 : takeover_identity(transfers),
+                   transfers->self->generation);
+    if (!is_refilled) {
+        disk_note_loss(disk);
+    }
+    transfers->takeover.holder = 0;
+    ranges_clear(&transfers->takeover.blocked, &transfers->memory);
+    if (disk->id != 0) {
+        witness_resume(transfers);
+    }
+}
+
+void takeover_deinit(struct henge_transfers *transfers) {
+    ranges_clear(&transfers->takeover.blocked, &transfers->memory);
 }
 
 /* --- The operator's word --- */
 
+static bool can_be_given_up(const struct own_disk *disk) {
+    return disk_is_refilling(disk) || disk_is_unfilled(disk);
+}
+
 void takeover_give_up(struct henge_transfers *transfers, struct store_peer *peer) {
     if (peer == transfers->self) {
-        transfers->takeover.is_given_up = disk_is_refilling(&transfers->disk);
-    } else if (peer != nullptr && peer_is_refilling(peer)) {
+        transfers->takeover.is_given_up = can_be_given_up(&transfers->disk);
+    } else if (peer != nullptr) {
         peer_table_touch(&transfers->peers, peer);
-        peer->given_up_for = peer->marker.disk;
+        peer->given_up_for = peer->generation;
         transfers->takeover.give_up_ns = 0;
     }
     schedule_wake(&transfers->schedule);
 }
 
-/* The word is repeated until the member's marker shows that it has taken over. */
+/* The word is repeated until the member has taken over. It does not outlast a restart, which may be
+ * on another disk. */
 static void pass_on_word(struct henge_transfers *transfers) {
     FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
-        if (peer_is_refilling(peer) && peer->given_up_for == peer->marker.disk) {
-            struct message message;
-            message_start(&message, transfers, peer, STORE_GIVE_UP);
-            message_add(&message, &(struct store_entry){.disk = {peer->id, peer->marker.disk}});
-            message_flush(&message);
+        if (peer->given_up_for != peer->generation ||
+            !(peer_is_refilling(peer) || peer_is_unfilled(peer))) {
+            peer->given_up_for = 0;
+            continue;
         }
+        struct message message;
+        message_start(&message, transfers, peer, STORE_GIVE_UP);
+        message_add(&message, &(struct store_entry){.disk = {peer->id, peer->marker.disk}});
+        message_flush(&message);
     }
 }
 
-bool takeover_step(struct henge_transfers *transfers) {
+static void obey_word(struct henge_transfers *transfers) {
+    transfers->takeover.is_given_up = false;
+    if (can_be_given_up(&transfers->disk)) {
+        log_write(transfers->env->log, HENGE_LOG_WARN,
+                  "%s: its previous disk has been given up, with the writes that no other disk "
+                  "has. Its ranges are refilled from the copies that remain",
+                  transfers->self->name);
+        takeover_finish(transfers, false);
+    }
+}
+
+void takeover_step(struct henge_transfers *transfers) {
     struct takeover *takeover = &transfers->takeover;
+    forget_unblocked(transfers);
     if (takeover->give_up_ns <= transfers->now_ns) {
         takeover->give_up_ns = transfers->now_ns + GIVE_UP_NS;
         pass_on_word(transfers);
     }
-    if (!takeover->is_given_up || transfers->disk.must_delete) {
-        return false;
+    if (takeover->is_given_up && !transfers->disk.must_delete) {
+        obey_word(transfers);
     }
-    takeover->is_given_up = false;
-    if (!disk_is_refilling(&transfers->disk)) {
-        return false;
+    if (disk_is_unfilled(&transfers->disk) && has_all_ranges(transfers)) {
+        takeover_finish(transfers, true);
     }
-    log_write(transfers->env->log, HENGE_LOG_WARN,
-              "%s: its previous disk has been given up, with the writes that only missing disks "
-              "have. Its ranges are refilled from the copies that remain",
-              transfers->self->name);
-    return true;
 }
 
 enum henge_status henge_node_give_up_disks(struct henge_node *node, const char *const *names,

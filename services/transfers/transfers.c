@@ -271,6 +271,7 @@ void henge_transfers_destroy(struct henge_transfers *transfers) {
     disk_deinit(&transfers->disk);
     debts_deinit(transfers);
     inquiries_deinit(transfers);
+    takeover_deinit(transfers);
     settled_withdraw(transfers);
     state_file_deinit(transfers);
     directory_release(transfers);

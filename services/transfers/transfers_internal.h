@@ -185,8 +185,7 @@ void witness_marker(struct henge_transfers *transfers, struct store_peer *peer, 
 /* Keeps the highest counter of the disk that is on record. */
 void witness_counter(struct store_peer *peer, uint64_t disk, uint64_t value);
 /* The peer has refilled this disk, which replaces the one on record unless that is newer. */
-void witness_takeover(struct henge_transfers *transfers, struct store_peer *peer, uint64_t disk,
-                      enum purpose purpose);
+void witness_takeover(struct henge_transfers *transfers, struct store_peer *peer, uint64_t disk);
 void witness_step(struct henge_transfers *transfers);
 void witness_testify(struct henge_transfers *transfers, const struct store_peer *peer,
                      const struct store_header *header, const struct store_entry *entry);
@@ -231,6 +230,7 @@ void database_step(struct henge_transfers *transfers);
 enum reception { RECEPTION_UNDECIDED, RECEPTION_ACCEPTED, RECEPTION_REFILLED, RECEPTION_REFUSED };
 
 void takeover_take_record(struct henge_transfers *transfers, struct disk_record record);
+bool takeover_has_predecessor(const struct henge_transfers *transfers);
 /* Returns the lowest identity that a new disk may have. */
 uint64_t takeover_identity(const struct henge_transfers *transfers);
 /* Returns what becomes of a newcomer, once a majority has answered its check. */
@@ -239,25 +239,28 @@ enum reception takeover_reception(const struct henge_transfers *transfers);
 bool takeover_has_enough(const struct henge_transfers *transfers, uint32_t copies);
 /* Returns whether everything that this disk stores can be refilled from members that are up. */
 bool takeover_may_delete(struct henge_transfers *transfers);
-/* Returns whether one of this member's ranges cannot be refilled until lost disks return. */
-bool takeover_lacks_disks(struct henge_transfers *transfers);
-void takeover_note_fill(struct henge_transfers *transfers, const struct plan *plan);
-/* This disk has taken over. */
-void takeover_end(struct henge_transfers *transfers);
-/* The fills so far no longer count. */
-void takeover_start_over(struct henge_transfers *transfers);
+/* Returns whether this disk must not fill a range from so many complete copies, even if it reads
+ * all other holders too. */
+bool takeover_needs_more(const struct henge_transfers *transfers, uint32_t complete,
+                         bool knows_loss);
+/* Records whether an inquiry has found that the range waits for missing disks. */
+void takeover_note_inquiry(struct henge_transfers *transfers, struct range range, bool is_blocked);
+/* Returns whether one of this member's ranges cannot be filled until missing disks return. */
+bool takeover_lacks_disks(const struct henge_transfers *transfers);
+/* Trusts this disk. `is_refilled`: it has all that its predecessor had, or there is none. */
+void takeover_finish(struct henge_transfers *transfers, bool is_refilled);
 /* Returns whether this disk has refilled its ranges, and has yet to take over. */
 bool takeover_is_full(const struct henge_transfers *transfers);
 /* An operator has given up the previous disk of this member, which may be NULL or its own. */
 void takeover_give_up(struct henge_transfers *transfers, struct store_peer *peer);
-/* Returns whether this disk is to take over now, on the operator's word. */
-bool takeover_step(struct henge_transfers *transfers);
+void takeover_step(struct henge_transfers *transfers);
+void takeover_deinit(struct henge_transfers *transfers);
 
 /* roster.c */
 struct saved_peer {
     uint64_t generation;
     uint32_t instance;
-    bool is_out, had_store, is_clear;
+    bool is_out, had_store, is_clear, is_new_name;
 };
 
 void roster_restore(struct store_peer *peer, const struct saved_peer *saved);
@@ -274,6 +277,9 @@ void roster_take_out(struct henge_transfers *transfers, struct store_peer *peer,
 /* The peer says that it has data in the range, or another store does. */
 bool roster_add_holds(struct henge_transfers *transfers, struct store_peer *peer,
                       struct range range);
+/* The peer has handed off the range, or has nothing in it. */
+bool roster_remove_holds(struct henge_transfers *transfers, struct store_peer *peer,
+                         struct range range);
 /* This store is about to announce the digest, or has announced the marker. */
 void roster_own_digest(struct henge_transfers *transfers, uint32_t digest);
 void roster_own_marker(struct henge_transfers *transfers, const struct marker *marker);
@@ -362,6 +368,8 @@ void admission_restart_round(struct henge_transfers *transfers);
 void admission_arrived(struct henge_transfers *transfers);
 void admission_testimony(struct henge_transfers *transfers, struct store_peer *peer,
                          const struct store_header *header, struct bytes_reader *reader);
+/* Returns whether other founders are about to be accepted. Each would restart all inquiries. */
+bool admission_awaits_founders(const struct henge_transfers *transfers);
 /* Returns when the next question is due. */
 uint64_t admission_step(struct henge_transfers *transfers);
 

@@ -9,9 +9,31 @@ bool vote_tally_is_voter(const struct henge_transfers *transfers, const struct s
     return peer->is_in_ring[has_owners ? HENGE_RING_CURRENT : HENGE_RING_NEXT];
 }
 
+/* Only while a store is being founded does a joining member vote. */
+static bool is_founder(const struct henge_transfers *transfers, const struct store_peer *peer) {
+    return peer->is_up && peer->state == HENGE_RING_JOINING && vote_tally_is_voter(transfers, peer);
+}
+
+bool vote_tally_is_entering(const struct henge_transfers *transfers,
+                            const struct store_peer *peer) {
+    const struct marker *marker = &peer->marker;
+    return peer != transfers->self && is_founder(transfers, transfers->self) &&
+           is_founder(transfers, peer) && marker->is_newcomer && marker->origin == ORIGIN_NONE &&
+           !marker->is_restored;
+}
+
+/* A founder that has yet to enter the store has witnessed nothing, so its marker stands for its
+ * answer to another newcomer. Otherwise each founder would have to ask all the others. */
+static bool needs_no_question(const struct henge_transfers *transfers,
+                              const struct store_peer *peer) {
+    return transfers->disk.is_newcomer && disk_is_being_checked(&transfers->disk) &&
+           vote_tally_is_entering(transfers, peer);
+}
+
 bool vote_tally_awaits(const struct henge_transfers *transfers, const struct store_peer *peer) {
     return peer != transfers->self && peer_is_in_a_ring(peer) && peer_is_paired(peer) &&
-           peer->marker.disk != 0 && peer->testimony.finding == FINDING_NONE;
+           peer->marker.disk != 0 && peer->testimony.finding == FINDING_NONE &&
+           !needs_no_question(transfers, peer);
 }
 
 static bool vouches(const struct store_peer *peer) {
@@ -24,6 +46,7 @@ struct vote_tally vote_tally_count(const struct henge_transfers *transfers) {
         const struct store_peer *peer = transfers->peers.all[i];
         const bool is_self = peer == transfers->self;
         const bool has_answered = is_self || peer_lacks_option(peer) ||
+                                  needs_no_question(transfers, peer) ||
                                   (peer->is_up && peer->testimony.finding != FINDING_NONE);
         if (peer->is_up && peer_is_in_a_ring(peer)) {
             tally.possible.live++;

@@ -24,6 +24,8 @@ struct vote_tally {
 bool vote_tally_is_voter(const struct henge_transfers *transfers, const struct store_peer *peer);
 /* Returns whether the peer can answer, and has not. */
 bool vote_tally_awaits(const struct henge_transfers *transfers, const struct store_peer *peer);
+/* Returns whether both are founders, and the peer has yet to enter the store. */
+bool vote_tally_is_entering(const struct henge_transfers *transfers, const struct store_peer *peer);
 struct vote_tally vote_tally_count(const struct henge_transfers *transfers);
 /* Returns whether enough witnesses have answered to decide what becomes of the disk. */
 bool vote_tally_has_quorum(const struct henge_transfers *transfers, const struct vote_tally *tally);

@@ -78,12 +78,11 @@ void witness_adopt(struct henge_transfers *transfers, struct store_peer *peer, u
 }
 
 /* A restored disk may have writes that no refill brings, and an evicted one stays refused. */
-void witness_takeover(struct henge_transfers *transfers, struct store_peer *peer, uint64_t disk,
-                      enum purpose purpose) {
+void witness_takeover(struct henge_transfers *transfers, struct store_peer *peer, uint64_t disk) {
     if (peer->is_foreign || disk <= peer->disk.id) {
         return;
     }
-    const bool retires = purpose == PURPOSE_RETIRE && is_holder(peer) && !peer->disk.is_restored;
+    const bool retires = is_holder(peer) && !peer->disk.is_restored;
     const uint64_t retired = retires ? peer->disk.id : 0;
     witness_adopt(transfers, peer, disk);
     peer->disk.retired = retired;
@@ -254,6 +253,9 @@ void witness_testify(struct henge_transfers *transfers, const struct store_peer 
     }
     bytes_put_u64(&reply.writer, entry->check.disk == peer->disk.id ? peer->disk.counter : 0);
     bytes_put_u64(&reply.writer, peer->is_foreign ? 0 : peer->disk.id);
-    bytes_put_u8(&reply.writer, is_holder(peer));
+    const bool knows_loss = transfers->disk.knows_loss && !peer->is_foreign;
+    bytes_put_u8(&reply.writer, (is_holder(peer) ? RECORD_HOLDER : 0) |
+                                    (peer->disk.fate >= FATE_EVICTED ? RECORD_GONE : 0) |
+                                    (knows_loss ? RECORD_KNOWS_LOSS : 0));
     message_flush(&reply);
 }

@@ -26,10 +26,8 @@ foreach(who all some)
     henge_sim_test(data_oracle_quorum_${who} TIER ci SANITIZED long
         PROGRAM data_oracle ARGUMENTS --quorum ${who} --seeds ${seeds})
 endforeach()
-# Seed 3 is a known failure: the store stays unavailable if a member leaves twice while one other
-# restarts and the third loses its disk.
 henge_sim_test(data_oracle_quorum_tuned TIER ci SANITIZED long
-    PROGRAM data_oracle ARGUMENTS --quorum all --tuned --seed 4 --seeds ${seeds})
+    PROGRAM data_oracle ARGUMENTS --quorum all --tuned --seeds ${seeds})
 
 # Without a mutant, every directed scenario of these files must pass.
 function(data_oracle_directs)

@@ -140,14 +140,14 @@ static bool is_converged(void) {
            holds_for_all(is_active, roster) && is_data_in_place(roster);
 }
 
-static bool misses_holder(const struct member *member, const struct member *holder) {
+static bool names(const struct member *member, const char *condition, const struct member *holder) {
     static struct henge_condition_state active[HENGE_CONDITIONS_MAX];
     size_t count;
     active[0].size_bytes = sizeof(active[0]);
     require(henge_conditions_get(member->machine.node, active, HENGE_CONDITIONS_MAX, &count),
             "henge_conditions_get");
     for (size_t i = 0; i < count; i++) {
-        if (strcmp(active[i].name, "holders_missing") == 0) {
+        if (strcmp(active[i].name, condition) == 0) {
             return strstr(active[i].cause, holder->name) != NULL;
         }
     }
@@ -165,7 +165,8 @@ static bool needs_eviction(const struct member *dead) {
             stats.transfers_is_blocked && strcmp(stats.transfers_waiting_for, dead->name) == 0) {
             return true;
         }
-        if (world.members[i].state == MEMBER_SERVING && misses_holder(&world.members[i], dead)) {
+        if (world.members[i].state == MEMBER_SERVING &&
+            names(&world.members[i], "holders_missing", dead)) {
             return true;
         }
     }
@@ -193,6 +194,28 @@ static void evict_retired_owners(void) {
             const enum henge_status status =
                 henge_node_evict(member->machine.node, world.members[i].name);
             require(is_holder && status == HENGE_NOT_FOUND ? HENGE_OK : status, "henge_node_evict");
+        }
+    }
+}
+
+/* A member that has lost its data_dir cannot answer for its previous disk. An operator who keeps
+ * the rules of quorum writes loses one disk at a time, which must never need this. */
+static void give_up_disks(void) {
+    for (uint32_t i = 0; i < world.stores_used && !world_keeps_quorums(); i++) {
+        struct member *member = &world.members[i];
+        const char *const name = member->name;
+        bool is_named = false;
+        for (uint32_t k = 0; k < world.stores_used && member->state == MEMBER_SERVING; k++) {
+            is_named |= world.members[k].state == MEMBER_SERVING &&
+                        names(&world.members[k], "disks_missing", member);
+        }
+        if (is_named) {
+            tally("disks", "given up");
+            trace(member, "gives up its previous disk");
+            member_enter(member);
+            const enum henge_status status =
+                henge_node_give_up_disks(member->machine.node, &name, 1);
+            require(status == HENGE_NOT_FOUND ? HENGE_OK : status, "henge_node_give_up_disks");
         }
     }
 }
@@ -226,6 +249,7 @@ bool liveness_converge(uint64_t quiet_ms) {
         if (world.parameters.has_storage_policy && (world.now_ms - start_ms) % OPERATOR_MS == 0) {
             evict_retired_owners();
         }
+        give_up_disks();
         initialize_store();
         if (is_converged()) {
             const uint64_t converged_ms = world.now_ms;

@@ -132,7 +132,7 @@ Test(marker, shortest_and_longest_markers_are_read) {
     struct marker longest;
     memset(&longest, UINT8_MAX, sizeof(longest));
     longest.is_clear = longest.is_covered = longest.is_restored = longest.is_tidy = true;
-    longest.is_newcomer = longest.is_established = true;
+    longest.is_newcomer = longest.awaits_disk = longest.is_established = true;
     longest.replicas = 8;
     longest.percent = 100;
     longest.standing = STANDING_TRUSTED;

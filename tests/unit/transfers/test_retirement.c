@@ -119,7 +119,7 @@ Test(retirement, five_replicas_are_refilled_from_three) {
     stores_stop(2);
     start_empty(2, 0);
     run(60 * SECOND);
-    cr_expect_gt(stores[2][0].fetches, 0);
+    cr_expect_eq(state_of(2), HENGE_TRANSFERS_CHECKING);
     cr_expect_eq(stores_complete_share(2), 0);
     start_with_disk(3, 0);
     run(30 * SECOND);

@@ -1,6 +1,7 @@
 /* When a new disk may speak for the data of its name (services/transfers/takeover.c). */
 #include "services/transfers/transfers_internal.h"
 #include "tests/unit/transfers/quorum_stores.h"
+#include <stdio.h>
 
 static void init_takeover() {
     init();
@@ -120,19 +121,60 @@ Test(takeover, a_replacement_serves_only_once_the_others_have_recorded_it) {
     expect_all_complete(MEMBERS);
 }
 
+static void start_with_early_clock(void (*start)(int host, int seed)) {
+    run(30 * SECOND);
+    hosts[2].clock_error_ms = -INT64_C(25) * 365 * 86400 * 1000;
+    start(2, -1);
+    run(2 * SECOND);
+    hosts[2].clock_error_ms = 0;
+    cr_assert_eq(host_join(2, 0, HOSTS_WAIT_MS), HENGE_OK);
+    stores_options.is_restored = false;
+    expect_all_complete(3);
+    restart(2, 0);
+    expect_all_complete(3);
+}
+
 Test(takeover, a_clock_in_the_past_does_not_keep_a_replacement_out) {
     form(3);
     stores_stop(2);
     stores_wipe(2);
-    run(30 * SECOND);
-    hosts[2].clock_error_ms = -INT64_C(25) * 365 * 86400 * 1000;
-    start_empty(2, -1);
-    run(2 * SECOND);
-    hosts[2].clock_error_ms = 0;
-    cr_assert_eq(host_join(2, 0, HOSTS_WAIT_MS), HENGE_OK);
+    start_with_early_clock(start_empty);
+}
+
+Test(takeover, nor_a_restored_disk) {
+    form(3);
+    stores_stop(2);
+    stores_wipe(2);
+    stores_options.is_restored = true;
+    start_with_early_clock(start_with_disk);
+}
+
+/* Without its tally of rings, h1 keeps no range complete, and it cannot fetch without h2. */
+static void replace_beside_incomplete_owner() {
+    char tally[160];
+    stores_stop(1);
+    stores_stop(2);
+    (void)snprintf(tally, sizeof(tally), "%s.rings", stores_state_file(1));
+    cr_assert_eq(remove(tally), 0);
+    start_with_disk(1, 0);
+    run(20 * SECOND);
+    cr_assert_eq(stores_complete_share(1), 0);
+    start_unmounted(2, 0);
     expect_all_complete(3);
-    restart(2, 0);
+}
+
+Test(takeover, a_co_owner_that_is_merely_incomplete_needs_no_command) {
+    form(3);
+    replace_beside_incomplete_owner();
+}
+
+Test(takeover, not_even_after_an_eviction_that_has_been_made_up_for) {
+    form(4);
+    stores_stop(3);
+    run(20 * SECOND);
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h3"), HENGE_OK);
     expect_all_complete(3);
+    replace_beside_incomplete_owner();
 }
 
 Test(takeover, keys_without_henges_files_are_refused_only_under_the_name_of_a_holder) {
@@ -211,18 +253,52 @@ Test(takeover, a_replacement_can_itself_be_retired_without_a_restart) {
 
 /* --- Several disks --- */
 
-Test(takeover, an_eviction_does_not_get_another_members_disk_emptied) {
+/* The member's real disk may have the only copy of a write, so that is needed, and is enough. */
+static void expect_wait_for_disk(int host, int count) {
+    const char name[] = {'h', (char)('0' + host), '\0'};
+    run(60 * SECOND);
+    expect_no_service(host);
+    for (int i = 0; i < count; i++) {
+        cr_expect(has_cause(i, "disks_missing", name), "h%d", i);
+    }
+    mount_and_restart(host, 0);
+    expect_all_complete(count);
+    cr_expect_eq(stores[host][0].discards, 0);
+}
+
+Test(takeover, an_eviction_covers_no_other_members_disk) {
     form(3);
     stores_stop(1);
     stores_stop(2);
     start_unmounted(1, 0);
     run(40 * SECOND);
     cr_assert_eq(henge_node_evict(hosts[0].node, "h2"), HENGE_OK);
-    run(60 * SECOND);
-    mount_and_restart(1, 0);
-    run(30 * SECOND);
-    cr_expect_eq(state_of(1), HENGE_TRANSFERS_REFUSED);
-    cr_expect_eq(stores[1][0].discards, 0);
+    expect_wait_for_disk(1, 2);
+}
+
+Test(takeover, nor_one_that_goes_missing_later_even_after_a_power_failure) {
+    form(4);
+    set_stuck(true);
+    stores_stop(3);
+    run(20 * SECOND);
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h3"), HENGE_OK);
+    run(10 * SECOND);
+    stop_all(3);
+    start_with_disk(0, -1);
+    start_with_disk(1, 0);
+    start_unmounted(2, 0);
+    expect_wait_for_disk(2, 3);
+}
+
+Test(takeover, nor_does_a_restored_disk) {
+    form(3);
+    stores_stop(1);
+    stores_stop(2);
+    start_unmounted(2, 0);
+    stores_options.is_restored = true;
+    start_with_disk(1, 0);
+    stores_options.is_restored = false;
+    expect_wait_for_disk(2, 3);
 }
 
 /* h2 keeps its disk. */
@@ -260,15 +336,33 @@ Test(takeover, or_until_an_operator_gives_them_up) {
     expect_all_complete(3);
 }
 
-/* The other may have the only copy of a write, although the operator has not named it. */
-Test(takeover, one_of_two_missing_disks_cannot_be_given_up) {
+Test(takeover, the_word_covers_only_the_disks_that_it_names) {
     lose_two_of_three();
-    cr_assert_eq(give_up("h0", nullptr), HENGE_REFUSED);
+    cr_assert_eq(give_up("h0", nullptr), HENGE_OK);
+    run(10 * SECOND);
+    cr_expect_not(has_cause(2, "disks_missing", "h0"));
+    expect_wait_for_disk(1, 3);
+}
+
+Test(takeover, so_disks_can_be_given_up_one_by_one) {
+    lose_two_of_three();
+    cr_assert_eq(give_up("h0", nullptr), HENGE_OK);
     run(20 * SECOND);
-    expect_no_service(0);
-    expect_no_service(1);
-    mount_and_restart(1, 2);
+    cr_assert_eq(give_up("h1", nullptr), HENGE_OK);
     expect_all_complete(3);
+}
+
+Test(takeover, nor_does_it_cover_a_disk_that_goes_missing_later) {
+    form(3);
+    stores_stop(1);
+    stores_stop(2);
+    start_unmounted(1, 0);
+    run(20 * SECOND);
+    cr_assert_eq(give_up("h1", nullptr), HENGE_OK);
+    run(10 * SECOND);
+    restart(1, 0);
+    start_unmounted(2, 0);
+    expect_wait_for_disk(2, 3);
 }
 
 Test(takeover, a_given_up_disk_is_refused_but_not_emptied) {
@@ -343,5 +437,103 @@ Test(takeover, a_lost_only_copy_has_to_be_given_up) {
     expect_no_service(2);
     cr_expect(has_cause(2, "disks_missing", "h2"));
     cr_assert_eq(give_up("h2", nullptr), HENGE_OK);
+    expect_all_complete(3);
+}
+
+/* --- Without has_quorum_writes --- */
+
+static void init_plain() {
+    init_takeover();
+    stores_options.has_quorum_writes = false;
+}
+
+TestSuite(plain_disks, .init = init_plain, .fini = stores_end, .timeout = STORES_LIMIT_S);
+
+static void expect_missing(int host, const char *name) {
+    run(60 * SECOND);
+    cr_expect_eq(stores_complete_share(host), 0);
+    for (int i = 0; i < 3; i++) {
+        cr_expect(has_cause(i, "disks_missing", name), "h%d", i);
+    }
+}
+
+static void lose_only_copy() {
+    stores_options.replicas = 1;
+    form(3);
+    stores_stop(2);
+    start_unmounted(2, 0);
+    expect_missing(2, "h2");
+}
+
+Test(plain_disks, a_lost_only_copy_is_unavailable_until_it_returns) {
+    lose_only_copy();
+    cr_expect_eq(stores_complete_share(0), 1);
+    mount_and_restart(2, 0);
+    expect_all_complete(3);
+}
+
+Test(plain_disks, or_is_given_up) {
+    lose_only_copy();
+    cr_expect_eq(give_up("h1", nullptr), HENGE_NOT_FOUND);
+    cr_assert_eq(give_up("h2", nullptr), HENGE_OK);
+    expect_all_complete(3);
+}
+
+Test(plain_disks, restarts_do_not_end_the_wait) {
+    lose_only_copy();
+    cut_power(3);
+    expect_missing(2, "h2");
+}
+
+Test(plain_disks, an_engine_need_not_say_that_its_disk_is_empty) {
+    stores_options.replicas = 1;
+    form(3);
+    stores_stop(2);
+    stores_wipe(2);
+    start_with_disk(2, 0);
+    expect_missing(2, "h2");
+}
+
+Test(plain_disks, one_disk_at_a_time_needs_no_command_while_a_copy_is_complete) {
+    form(3);
+    for (int i = 0; i < 3; i++) {
+        stores_stop(i);
+        start_unmounted(i, (i + 1) % 3);
+        expect_all_complete(3);
+    }
+    cut_power(3);
+    expect_all_complete(3);
+}
+
+Test(plain_disks, after_a_power_failure_none_is_and_each_disk_has_to_be_named) {
+    lose_two_of_three();
+    expect_missing(2, "h0");
+    cr_assert_eq(give_up("h0", nullptr), HENGE_OK);
+    expect_missing(2, "h1");
+    cr_assert_eq(give_up("h1", nullptr), HENGE_OK);
+    expect_all_complete(3);
+}
+
+Test(plain_disks, members_that_boot_before_their_mounts_serve_nothing_until_all_are_back) {
+    boot_before_the_mounts(3);
+}
+
+Test(plain_disks, a_new_member_replaces_no_disk) {
+    form(3);
+    start_empty(3, 0);
+    stores[3][0].is_stuck = true;
+    run(10 * SECOND);
+    cut_power(4);
+    expect_all_complete(4);
+}
+
+Test(plain_disks, a_store_in_memory_does_not_wait) {
+    stores_options.replicas = 1;
+    for (int i = 0; i < 3; i++) {
+        hosts[i].config.data_dir[0] = '\0';
+    }
+    form(3);
+    stores_stop(2);
+    start_empty(2, 0);
     expect_all_complete(3);
 }

@@ -95,21 +95,6 @@ static enum reach reach_of(const json_t *info) {
     return is_managed ? REACH_MAJORITY : take_roll_call(json_text(info, "name", ""));
 }
 
-/* An eviction gives up a disk, and with it the writes that the members on empty ones wait for. */
-static bool keeps_missing_disks(const json_t *info) {
-    json_t *conditions = health_conditions(info);
-    const json_t *missing = json_find_named(conditions, "disks_missing");
-    const bool is_waiting = missing != nullptr;
-    if (is_waiting) {
-        (void)command_fail("no member was evicted, because %s. An eviction could lose the writes "
-                           "that only the missing disks have. Bring them back, as 'henge status' "
-                           "advises, or add --yes if they are gone for good",
-                           json_text(missing, "cause", "disks are missing"));
-    }
-    json_decref(conditions);
-    return !is_waiting;
-}
-
 /* Evictions shorten the list of voters, so enough of them give a minority a majority while the
  * other side still has its own. They add up, so each one needs the flag, and not just the last.
  * There is no prompt, because a script that has a terminal would wait for the answer forever. */
@@ -126,9 +111,8 @@ static bool may_evict(const struct eviction *eviction) {
                            "evict have stopped for good, and then add --yes",
                            json_text(info, "name", "this node"));
     }
-    const bool is_safe = reach == REACH_MAJORITY && keeps_missing_disks(info);
     json_decref(info);
-    return is_safe;
+    return reach == REACH_MAJORITY;
 }
 
 static json_t *request_for(const char *name) {
@@ -183,7 +167,7 @@ int verb_evict(int argc, char **argv) {
     static const struct argp_option list[] = {
         {"dead", OPTION_DEAD, NULL, 0, "Evict every member that 'henge members' reports as dead",
          0},
-        {"yes", 'y', NULL, 0, "Evict even without a majority, or while disks are missing", 0},
+        {"yes", 'y', NULL, 0, "Evict even without a majority", 0},
         {0}};
     static const struct argp argp = {
         .options = list,
@@ -194,7 +178,7 @@ int verb_evict(int argc, char **argv) {
             "If a member is alive, its daemon keeps running outside the cluster until "
             "'henge join' is run there, or rejoins automatically if rejoin_after_eviction is "
             "set. If this node cannot reach a majority, the members may only be partitioned, so "
-            "the command needs --yes. It also does while the condition disks_missing is raised. "
+            "the command needs --yes. "
             "If one eviction fails, the others are still made, and the exit code is 1. "
             "Under a managed topology, a member keeps its ranges: use 'henge topology out' or 'henge topology replace'.",
         .children = common_options_child};

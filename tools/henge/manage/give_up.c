@@ -54,11 +54,11 @@ int verb_give_up(int argc, char **argv) {
         .parser = give_up_parse,
         .args_doc = "NAME...",
         .doc = "Gives up the lost disks of members that now run on empty ones.\v"
-               "With quorum writes, keys are unavailable while too few of their disks remain, and "
-               "the condition disks_missing names the members. This command lets them refill from "
-               "whatever copies are left, and keeps them in the cluster. Replacing one disk at a "
-               "time needs no command. Run it on any member of the store, and name every member "
-               "that runs on an empty disk.",
+               "Keys are unavailable while too few of their disks remain, and the condition "
+               "disks_missing names the members. This command lets the members that you name "
+               "refill from whatever copies are left, and keeps them in the cluster. Any other "
+               "member keeps waiting for its disk. Replacing one disk at a time needs no command. "
+               "Run it on any member of the store.",
         .children = common_options_child};
     struct disks disks = {.names = json_array()};
     command_parse(&argp, argc, argv, &disks);

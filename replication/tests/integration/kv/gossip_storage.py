@@ -90,11 +90,8 @@ def two_lost_disks(program, directory):
         assert survivor.ask("get", "key0").startswith("-")
 
         names = [member.name for member in emptied]
-        for command in "give-up", "evict":
-            unconfirmed = survivor.henge(command, *names)
-            assert unconfirmed.returncode == 1 and "--yes" in unconfirmed.stderr, unconfirmed
-        partial = survivor.henge("give-up", names[0], "--yes")
-        assert partial.returncode == 1 and "another member" in partial.stderr, partial
+        unconfirmed = survivor.henge("give-up", *names)
+        assert unconfirmed.returncode == 1 and "--yes" in unconfirmed.stderr, unconfirmed
         confirmed = survivor.henge("give-up", *names, "--yes")
         assert confirmed.returncode == 0, confirmed
         for member in emptied:

@@ -114,15 +114,33 @@ static void weights_shrink_witnesses(void) {
     writes_run_for(HANDOFF_MS);
 }
 
+/* One disk is lost, while the other two members restart and one of them leaves twice. */
+static void leaver_meets_empty_disk(void) {
+    struct member *stayer = &world.members[0], *leaver = &world.members[1];
+    struct member *empty = &world.members[2];
+    member_stop(leaver, STOP_LEAVE, NEVER);
+    world_run(1800);
+    member_stop(stayer, STOP_CLOSE, NEVER);
+    losses_empty_disk(empty);
+    empty->start_ms = NEVER;
+    start(leaver);
+    start(empty);
+    world_run(400);
+    member_stop(leaver, STOP_LEAVE, NEVER);
+    member_stop(empty, STOP_CLOSE, NEVER);
+    world_run(1500);
+    stayer->start_ms = world.now_ms;
+    world_run(650);
+    start(empty);
+    world_run(8000);
+}
+
 #define SCENARIO(name, members)                                                                    \
     { #name, name, members, 3, 0, 600000 }
 
 const struct directed departure_scenarios[] = {
-    SCENARIO(weights_leave_one_copy, 3),
-    SCENARIO(drains_leave_one_copy, 4),
-    SCENARIO(shedding_to_stalled_owner, 3),
-    SCENARIO(shedding_during_drain, 5),
-    SCENARIO(weights_shrink_witnesses, 5),
-    SCENARIO(weight_returns_to_stalled_owner, 5),
-    {.name = NULL},
+    SCENARIO(weights_leave_one_copy, 3),    SCENARIO(drains_leave_one_copy, 4),
+    SCENARIO(shedding_to_stalled_owner, 3), SCENARIO(shedding_during_drain, 5),
+    SCENARIO(weights_shrink_witnesses, 5),  SCENARIO(weight_returns_to_stalled_owner, 5),
+    SCENARIO(leaver_meets_empty_disk, 3),   {.name = NULL},
 };
