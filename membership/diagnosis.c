@@ -29,7 +29,7 @@ void membership_diagnose(const struct membership *membership, struct diagnosis *
         diagnosis_out->udp = UDP_BLOCKED_JOIN;
     }
     diagnosis_out->link = link_fault_of(membership);
-    if (join_is_stalled(join, state)) {
+    if (join_is_stalled(join, state) && membership->store_check.disputed_seeds == 0) {
         diagnosis_out->members_expected = join_progress_expected(&join->progress, state);
         diagnosis_out->join =
             diagnosis_out->members_expected > 0 ? JOIN_FAULT_STREAM : JOIN_FAULT_REPLY;

@@ -142,14 +142,14 @@ static bool rings_follow_deaths(const struct henge_node *node) {
 
 static void not_joined_describe(const struct henge_node *node, struct henge_condition_state *out) {
     const char *seeds = inputs_of(node)->seeds;
+    if (stores_differ_holds(node, runtime_now_ns(node->runtime))) {
+        stores_differ_describe(node, out);
+        return;
+    }
     if (membership_join_is_incomplete(node->gossip->membership)) {
         CONDITION_CAUSE(out, "%s has reached its cluster, but does not have the member list yet",
                         node->config.name);
         CONDITION_REMEDY(out, "wait: if this persists, join_incomplete names the likely cause");
-        return;
-    }
-    if (stores_differ_holds(node, runtime_now_ns(node->runtime))) {
-        stores_differ_describe(node, out);
         return;
     }
     CONDITION_CAUSE(out, "%s has not joined its cluster%s: no seed%s%s%s has answered",

@@ -492,12 +492,14 @@ void wire_store_ids_put(struct bytes_writer *writer, const struct wire_store_ids
     bytes_put_u8(writer, (message->answers_join ? STORE_IDS_ANSWERS_JOIN : 0) |
                              (message->ids.is_copy ? STORE_IDS_IS_COPY : 0) |
                              (message->knows_receiver ? STORE_IDS_KNOWS_RECEIVER : 0));
+    bytes_put_u32(writer, message->members);
     bytes_put_u8(writer, message->ids.count);
     (void)store_ids_put(writer, &message->ids);
 }
 
 bool wire_store_ids_get(struct bytes_reader *reader, struct wire_store_ids *message_out) {
     const uint8_t flags = bytes_get_u8(reader);
+    message_out->members = bytes_get_u32(reader);
     store_ids_get(reader, bytes_get_u8(reader), &message_out->ids);
     message_out->ids.is_copy = (flags & STORE_IDS_IS_COPY) != 0;
     message_out->answers_join = (flags & STORE_IDS_ANSWERS_JOIN) != 0;

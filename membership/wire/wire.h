@@ -272,10 +272,12 @@ bool wire_broadcast_get(struct bytes_reader *reader, struct wire_broadcast *broa
 /* STORE_IDS: answers a message that was dropped because of its sender's stores (store_check.h).
  *
  *     u8   bit 0: that message was a JOIN; bit 1: is_copy; bit 2: the receiver's name is known
+ *     u32  live members in the sender's table
  *     u8   count
  *     ...  stores, each a u32 key and a u64 origin */
 struct wire_store_ids {
     struct store_ids ids;
+    uint32_t members;
     bool answers_join, knows_receiver;
 };
 void wire_store_ids_put(struct bytes_writer *writer, const struct wire_store_ids *message);

@@ -121,6 +121,7 @@ static void create(struct henge_transfers *transfers) {
     if (transfers->disk.is_newcomer) { /* nothing precedes the first disk of a store */
         disk_take_over(&transfers->disk, 0, self->generation);
     }
+    transfers->creation.has_created = true;
     set_origin(transfers, origin_of(env_wall_ms(transfers->env), self->id, self->generation));
     log_write(transfers->env->log, HENGE_LOG_INFO, "%s has initialized the store %" PRIx64,
               self->name, transfers->creation.origin);
@@ -257,7 +258,7 @@ static bool is_origin_final(const struct henge_transfers *transfers) {
     bool is_unanimous = true, has_peers = false;
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
-        if (peer == transfers->self || !peer_is_paired(peer)) {
+        if (peer == transfers->self || !peer->is_up || !peer_is_in_a_ring(peer)) {
             continue;
         }
         const bool agrees = peer->marker.origin == transfers->creation.origin;

@@ -153,10 +153,11 @@ static bool mark_majority(const struct henge_transfers *transfers, struct marker
             transfers->now_ns - transfers->rings.changed_ns >= own_marker_delay_ns(transfers));
 }
 
-/* A founder's marker changes several times, so this rarely needs an announcement of its own. */
+/* One announcement informs all nodes. The other founders have more changes to come. */
 static bool is_establishment_due(const struct henge_transfers *transfers) {
     return transfers->creation.is_established != transfers->self->marker.is_established &&
-           transfers->now_ns - transfers->announced.at_ns >= PROGRESS_PAUSE_NS;
+           (transfers->creation.has_created ||
+            transfers->now_ns - transfers->announced.at_ns >= PROGRESS_PAUSE_NS);
 }
 
 /* A new disk is checked as soon as it has met its store, which usually takes one round trip. One

@@ -87,6 +87,7 @@ struct creation {
     uint64_t origin; /* origin.h */
     uint64_t cause;  /* a hash of that of data_not_initialized; 0: it does not hold */
     bool is_established, is_restored;
+    bool has_created;  /* this process has initialized the store */
     bool is_outranked; /* it is established, but shares its ring with a store that prevails */
     bool is_blank;     /* the disk began empty, and cannot have accepted a write since */
     bool has_gap;      /* it has skipped rings while blank, and a reader may still use one */

@@ -20,7 +20,6 @@ void join_begin(struct join *join, const struct node_state *state) {
         join->had_members = state->table.live_count > 0;
     }
     join->state = JOIN_IN_PROGRESS;
-    join->is_held = false;
     join->seeds_only_ns = 0;
     join->request_id++;
     join->retry_ns = 0;
@@ -112,9 +111,6 @@ void join_retry(struct join *join, struct node_state *state) {
 }
 
 void join_done(struct join *join) {
-    if (join->is_held) {
-        return;
-    }
     join->state = JOIN_DONE;
     join->seeds.failed_count = 0;
 }
@@ -281,7 +277,11 @@ static bool is_busy(struct join *join, struct node_state *state, bool can_stream
 
 /* A node that could not fetch the member list must not present its own list as complete. */
 static bool is_partial(const struct join *join, const struct node_state *state) {
-    return !join->had_members && state->table.live_count > 0 && join_is_stalled(join, state);
+    if (state->table.live_count == 0) { /* it may be about to adopt its seeds' store */
+        return join->state == JOIN_IN_PROGRESS &&
+               join_progress_expected(&join->progress, state) > 0;
+    }
+    return !join->had_members && join_is_stalled(join, state);
 }
 
 /* Such a joiner gives up that place when it gets the reply, and then gossips its record. */

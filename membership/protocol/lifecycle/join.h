@@ -26,7 +26,6 @@ struct join {
     struct henge_address pulled_from; /* the member that is sending the table */
     /* A pull has failed since the last round, so the next round tries other seeds first. */
     bool has_pull_failed;
-    bool is_held;                /* a seed has a store, which this node has yet to adopt */
     uint64_t seeds_only_ns;      /* until then, only a seed's reply completes the join */
     uint32_t request_id;         /* of the attempts in this generation */
     uint64_t retry_ns;           /* when the next round of an active join is due */

@@ -1,6 +1,7 @@
 /* store_check.c - see store_check.h. */
 #include "membership/protocol/lifecycle/store_check.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "base/mutant.h"
 #include "membership/state/merge.h"
 
@@ -32,6 +33,7 @@ static void answer(struct node_state *state, const struct incoming_message *inco
     struct bytes_writer writer = message_begin_answer(state, MESSAGE_STORE_IDS);
     if (writer.start != nullptr) {
         const struct wire_store_ids own = {.ids = state->stores,
+                                           .members = table_size(&state->table),
                                            .answers_join = incoming->header.type == MESSAGE_JOIN,
                                            .knows_receiver = knows_sender(state, incoming)};
         wire_store_ids_put(&writer, &own);
@@ -123,7 +125,10 @@ static void receive_ids(struct store_check *check, struct node_state *state, str
     if (theirs.answers_join) {
         note_offer(check, state, join, &theirs.ids, incoming);
         join->state = JOIN_IN_PROGRESS; /* a seed without a store may have completed it */
-        join->is_held = state->stores.count == 0;
+        if (state->stores.count == 0) {
+            join_progress_admitted(&join->progress, state, address,
+                                   max_of(theirs.members, table_size(&state->table) + 1));
+        }
     } else if (join->state == JOIN_DONE && seeds_contain(&join->seeds, address)) {
         join_begin(join, state); /* that seed was down during the join */
     } else if (!has_seeds(state, join) && state->stores.count == 0 &&
@@ -175,11 +180,10 @@ bool store_check_step(struct store_check *check, struct node_state *state, struc
             check->offered.is_copy |= own->is_copy;
             *own = check->offered;
             check->conflict = (struct store_conflict){};
+            check->disputed_seeds = 0;
             join_retry(join, state);
         }
         check->offered.count = 0;
     }
-    /* The node may also have learned its store from a marker. */
-    join->is_held &= own->count == 0;
     return adopts;
 }

@@ -71,6 +71,11 @@ static void late_witness(void) {
     world.parameters.copy_ms = UINT32_MAX;
     start_without_data_dir(filler);
     member_enter(filler);
+    /* Without seeds, it would serve its new store, which would then stay apart. */
+    if (henge_node_has_majority(filler->machine.node)) {
+        resume_fetches(filler, copy_ms);
+        return;
+    }
     require(henge_transfers_initialize(filler->engine.transfers), "henge_transfers_initialize");
     filler->poll_due_ns = 0;
     AWAIT(filler->engine.fetches_count > 0);
