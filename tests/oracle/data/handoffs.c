@@ -53,38 +53,25 @@ static bool depends_on(const struct member *member, const struct member *holder)
 
 /* --- Members that remember the cluster --- */
 
-static void resume_fetches(struct member *member, uint32_t copy_ms) {
-    world.parameters.copy_ms = copy_ms;
-    member->copy_due_ms = 0;
-    member->engine.options.fetch_ms = copy_ms;
-    for (uint32_t i = 0; i < member->engine.fetches_count; i++) {
-        member->engine.fetches[i].due_ns = 0;
-    }
-}
-
-/* A member that has lost its data_dir, and was initialized by mistake, is filling its ranges from
- * nothing, when another one appears that knows of a holder. */
-static void late_witness(void) {
-    struct member *filler = &world.members[0], *witness = &world.members[1];
-    const uint32_t copy_ms = world.parameters.copy_ms;
+/* A member that has lost its data_dir is initialized by mistake. It has begun a second store, which
+ * stays apart until the operator gives it an empty directory again. */
+static void second_init(void) {
+    struct member *founder = &world.members[0], *survivor = &world.members[1];
     crash_all();
-    world.parameters.copy_ms = UINT32_MAX;
-    start_without_data_dir(filler);
-    member_enter(filler);
-    /* Without seeds, it would serve its new store, which would then stay apart. */
-    if (henge_node_has_majority(filler->machine.node)) {
-        resume_fetches(filler, copy_ms);
-        return;
+    start_without_data_dir(founder);
+    member_enter(founder);
+    require(henge_transfers_initialize(founder->engine.transfers), "henge_transfers_initialize");
+    founder->poll_due_ns = 0;
+    world_run(FILL_MS);
+    start(survivor);
+    world_run(FILL_MS);
+    if (sees(survivor, founder) && henge_transfers_sees_majority(founder->engine.transfers) &&
+        henge_transfers_sees_majority(survivor->engine.transfers)) {
+        fail(FAILURE_MAJORITIES, "%s and %s serve two stores in one ring", founder->name,
+             survivor->name);
     }
-    require(henge_transfers_initialize(filler->engine.transfers), "henge_transfers_initialize");
-    filler->poll_due_ns = 0;
-    AWAIT(filler->engine.fetches_count > 0);
-    start(witness);
-    AWAIT(filler->is_informed && view_ring_size(filler) == 2);
-    world_run(2000);
-    PRECONDITION(depends_on(filler, &world.members[2]));
-    resume_fetches(filler, copy_ms);
-    resume_fetches(witness, copy_ms);
+    crash(founder);
+    start_without_data_dir(founder);
     world_run(FILL_MS);
 }
 
@@ -222,7 +209,7 @@ static void unpolled_ring(void) {
     { #name, name, members, 1, 0, removal_delay_ms }
 
 const struct directed handoff_scenarios[] = {
-    SCENARIO(late_witness, 3, 0),
+    SCENARIO(second_init, 3, 0),
     SCENARIO(weightless_witness, 3, 0),
     SCENARIO(weightless_holder, 2, 0),
     SCENARIO(cold_start_after_drain, 3, 0),
