@@ -96,6 +96,9 @@ void witness_counter(struct store_peer *peer, uint64_t disk, uint64_t value) {
 
 void witness_fate(struct henge_transfers *transfers, struct store_peer *peer, enum disk_fate fate) {
     if (peer_disk_is_covered(peer) && fate > peer->disk.fate) {
+        if (fate == FATE_EVICTED) {
+            disk_note_loss(&transfers->disk);
+        }
         peer->disk.fate = fate;
         witness_abstain(transfers, peer);
         schedule_add(&transfers->schedule, CHORE_REPLAN);
