@@ -144,6 +144,7 @@ enum mutant {
     MUTANT_EMPTY_NODE_BRIDGES_STORES,
     MUTANT_ESTABLISHED_STORE_YIELDS,
     MUTANT_COPY_USES_SAVED_ADDRESSES,
+    MUTANT_LEAVER_OUTVOTES_WITNESS,
     /* One for each rule of has_quorum_writes; tests/unit/transfers/test_quorum_writes.c. */
     MUTANT_CLAIM_UNCHECKED,
     MUTANT_RETIRED_BEFORE_REFILL,

@@ -184,7 +184,14 @@ static bool has_caught_up(const struct store_peer *peer) {
 
 void witness_step(struct henge_transfers *transfers) {
     FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
-        peer->disk.saw_lapses &= !is_known_dead(transfers, peer);
+        const bool is_dead = is_known_dead(transfers, peer);
+        peer->disk.saw_lapses &= !is_dead;
+        /* Even if it saw the loss, as by leaving, it cannot catch up outside the ring. */
+        if (is_dead && !peer->is_in_ring[HENGE_RING_CURRENT] && peer->disk.lapsed.count > 0 &&
+            !peer->disk.missed_lapses && !MUTANT(LEAVER_OUTVOTES_WITNESS)) {
+            peer->disk.missed_lapses = true;
+            schedule_save_soon(&transfers->schedule, transfers->now_ns);
+        }
         if (peer->disk.id == 0 || !is_watching(peer)) {
             peer->disk.watching_ns = transfers->now_ns;
         } else if ((peer->disk.lapsed.count > 0 || peer->disk.generation != peer->generation) &&

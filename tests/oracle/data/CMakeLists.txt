@@ -21,6 +21,9 @@ henge_sim_test(data_oracle_storage_policy TIER ci
 # An installed ring keeps a draining member in the next ring, where it takes a write alone.
 henge_sim_test(data_oracle_delayed_drain TIER ci
     PROGRAM data_oracle ARGUMENTS --policy storage --seed 2739 --seeds 2)
+# A member leaves just as three others crash, and they later vouch for it.
+henge_sim_test(data_oracle_outvoting_leaver TIER ci
+    PROGRAM data_oracle ARGUMENTS --quorum all --seed 266)
 henge_seeds(seeds 10)
 foreach(who all some)
     henge_sim_test(data_oracle_quorum_${who} TIER ci SANITIZED long
@@ -84,6 +87,7 @@ if(TARGET mutant_protocol)
         FORMER_OWNERS_FORGOTTEN UNKNOWN_IS_EMPTY RESTART_FORGETS REFETCHES_EVERYTHING)
 
     data_oracle_finds_each("" "--quorum;all" STORE_CREATES_ITSELF=start_empty_group)
+    data_oracle_finds(leaver_outvotes_witness LEAVER_OUTVOTES_WITNESS --quorum all --seed 266)
     data_oracle_finds_each("" "" UNPOLLED_RINGS_IGNORED:weight_returns_to_stalled_owner
         STALLED_STORE_COUNTS:hung_disk_then_stop DEAD_JOINER_KEPT:dead_joiner_then_crash
         RETIRED_MEMBER_VOTES:retired_member_then_crash SEED_SIDE_IGNORED:minority_grows)
