@@ -108,6 +108,7 @@ bool history_run(const struct history_options *options, struct history_result *r
     }
     struct cluster *cluster =
         cluster_create(&shape, &config, options->seed, options->story, options->log);
+    cluster->fleet.options.poll = daemon_poll;
     const uint64_t begun_ns = cluster->fleet.now_ns;
     const uint64_t end_ns =
         begun_ns + (options->duration_ns != 0 ? options->duration_ns : duration_ns);

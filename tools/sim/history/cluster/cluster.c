@@ -4,7 +4,6 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "tools/sim/engine/sim_memory.h"
-#include "tools/sim/history/cluster/daemon.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -79,13 +78,12 @@ struct cluster *cluster_create(const struct cluster_shape *shape, const struct h
     cluster->random = random_of_seed(hash64_pair(seed, SEED_OPERATOR));
     cluster->story = story;
     cluster->log = log;
-    fleet_init(&cluster->fleet,
-               &(struct fleet_options){.hosts = CLUSTER_HOSTS_MAX,
-                                       .seed = hash64_pair(seed, SEED_FLEET),
-                                       .config = config,
-                                       .log = write_log,
-                                       .log_level = log != NULL ? HENGE_LOG_INFO : HENGE_LOG_ERROR,
-                                       .poll = daemon_poll});
+    fleet_init(&cluster->fleet, &(struct fleet_options){
+                                    .hosts = CLUSTER_HOSTS_MAX,
+                                    .seed = hash64_pair(seed, SEED_FLEET),
+                                    .config = config,
+                                    .log = write_log,
+                                    .log_level = log != NULL ? HENGE_LOG_INFO : HENGE_LOG_ERROR});
     if (shape->has_data_dirs) {
         directory_create_root(cluster->root);
     }

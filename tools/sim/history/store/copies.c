@@ -2,7 +2,7 @@
 #include "tools/sim/history/store/copies.h"
 #include "base/hash.h"
 #include "tools/sim/fleet/requests.h"
-#include "tools/sim/history/store/store.h"
+#include "tools/sim/history/store/store_state.h"
 
 static uint64_t keys_in(const struct machine *machine, enum henge_ring_which which,
                         const char *name) {
