@@ -49,7 +49,7 @@ henge_room(membership
         state/forgetting.c state/installed_ring.c state/isolation.c state/leave_proof.c state/member_interning.c
         state/merge.c state/missing.c state/node_state.c state/owner_list.c
         state/precedence.c state/record.c state/record_marks.c
-        state/record_pool.c state/reporter_limits.c state/store_ids.c state/store_marker.c state/suspicion.c
+        state/record_pool.c state/reporter_limits.c state/known_stores.c state/store_ids.c state/store_marker.c state/suspicion.c
         state/suspicion_scan.c state/table.c state/targets.c
         state/tombstones.c state/topology_blob.c
         wire/byte_delta.c wire/owners_wire.c wire/probe_wire.c wire/ring_wire.c wire/wire.c

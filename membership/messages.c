@@ -483,10 +483,6 @@ void membership_receive(struct membership *membership, const uint8_t *message, s
         return;
     }
     if (!store_check_admits(&membership->store_check, state, &membership->join, &incoming)) {
-        /* The members that it has met so far have no store, so they are not its cluster. */
-        if (membership->store_check.offered.count > 0 && state->table.live_count > 0) {
-            owners_joined_minority(membership->owners);
-        }
         return;
     }
     const bool is_join = type == MESSAGE_JOIN || type == MESSAGE_JOIN_REPLY;

@@ -29,10 +29,10 @@ void stores_differ_describe(const struct henge_node *node, struct henge_conditio
                     "%s belongs to the store %" PRIx64 ", but the store %" PRIx64
                     ", which began separately, is at %s; they stay apart, and no data has changed",
                     node->config.name, conflict->known, conflict->other, address);
-    CONDITION_REMEDY(
-        out, "if the address has been reused, take it out of the seeds, and give each "
-             "cluster its own label. If this node is meant to join that store, move its "
-             "data_dir aside, keep it, and restart with an empty one; to merge its keys "
-             "instead, which overwrites older values there, give it only seeds of that store "
-             "and start it once as restored");
+    CONDITION_REMEDY(out,
+                     "first check that both sides run on their own volumes, and keep every disk. "
+                     "If the address has been reused, take it out of the seeds. To join that "
+                     "store, restart with an empty data_dir; to merge these keys into it, which "
+                     "overwrites older values there, give this node only its seeds and start it "
+                     "once as restored");
 }

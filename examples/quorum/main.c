@@ -253,12 +253,14 @@ int main(int argc, char **argv) {
     /* Merging the disk could bring deleted keys back, and erasing it could lose the only copy of a
      * write. That choice is the operator's. */
     if (store.ending == DISK_REFUSED) {
-        errx(EXIT_FAILURE,
-             "the data_dir %s is refused. The message above says why, and what each choice costs. "
-             "To start empty, move it aside; do not erase it, because it may have the only copy of "
-             "some writes. To start as restored, pass --restored. After a name conflict, stop or "
-             "rename one of the two processes",
-             config.data_dir);
+        errx(
+            EXIT_FAILURE,
+            "the data_dir %s is refused. The message above says why, and what each choice costs. "
+            "To start empty, move it aside; do not erase it, because it may have the only copy of "
+            "some writes. To start as restored, pass --restored. That merges its keys into the store "
+            "of its seeds, including deleted ones. After a name conflict, stop one of the two "
+            "processes; if this is a copy of a backup, correct its seeds, and do not rename it",
+            config.data_dir);
     }
     return EXIT_SUCCESS;
 }

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "membership/state/precedence.h"
 #include "membership/state/forgetting.h"
+#include "membership/state/known_stores.h"
 #include "membership/state/leave_proof.h"
 #include "membership/state/node_state.h"
 #include "membership/state/suspicion.h"
@@ -112,7 +113,7 @@ void change_member(struct node_state *state, uint32_t slot, const struct livenes
         table->fingerprint_since_ns = state->now_ns;
     }
     if (record != NULL && after->status <= HENGE_SUSPECT) {
-        store_ids_follow(state, slot);
+        known_stores_follow(state, slot);
     }
     note_reporters(state, received, &report);
     state->listener.after_change(state->listener.context, &report);

@@ -116,6 +116,7 @@ struct node_state {
     bool is_udp_blocked;    /* REPORT_UDP_BLOCKED */
     bool is_declared_dead;  /* LINK_DECLARED_DEAD */
     bool awaits_store;      /* its disk is restorable, and its store has yet to be created */
+    bool has_foreign_seed;  /* one belongs to another store, and none has admitted this node */
     struct proof own_proof; /* the proof of this node's LEFT */
     struct store_ids stores;
     struct table table;
@@ -161,9 +162,10 @@ static inline bool node_state_is_active(const struct node_state *state) {
 }
 
 /* True if this node must not contact an absent member's address, because its disk may be a copy
- * whose original is still running. */
+ * whose original is still running, or the volume of another cluster's member. */
 static inline bool node_state_trusts_only_seeds(const struct node_state *state) {
-    return (state->awaits_store || state->stores.is_copy) && !MUTANT(COPY_USES_SAVED_ADDRESSES);
+    return (state->awaits_store || state->has_foreign_seed || state->stores.is_copy) &&
+           !MUTANT(COPY_USES_SAVED_ADDRESSES);
 }
 
 /* True if the storage policy decides who is in the ring (dead_owners.h). */

@@ -1,16 +1,13 @@
 /* membership/state/store_ids.h - the stores with data on disk that a node's cluster runs.
  *
- * A node learns them from the markers that are established (store_marker.h), or from its seeds, and
+ * A node learns them from the markers that are established (known_stores.h), or from its seeds, and
  * keeps them in data_dir. Two nodes that know stores belong to one cluster only if they share one.
- * protocol/lifecycle/store_check.h enforces that. Gossip thread only, except for the functions that
- * take no node_state. */
+ * protocol/lifecycle/store_check.h enforces that. Any thread. */
 #ifndef MEMBERSHIP_STATE_STORE_IDS_H
 #define MEMBERSHIP_STATE_STORE_IDS_H
 
 #include "base/bytes.h"
 #include <stdint.h>
-
-struct node_state;
 
 enum { STORE_IDS_MAX = 8, STORE_ID_BYTES = 12 };
 
@@ -35,8 +32,5 @@ bool store_ids_overlap(const struct store_ids *one, const struct store_ids *othe
 uint8_t store_ids_put(struct bytes_writer *writer, const struct store_ids *ids);
 /* Reads `count` of them, and keeps the first STORE_IDS_MAX. */
 void store_ids_get(struct bytes_reader *reader, uint32_t count, struct store_ids *ids_out);
-
-/* Call this when a live member, which may be this node, has a new record. */
-void store_ids_follow(struct node_state *state, uint32_t slot);
 
 #endif

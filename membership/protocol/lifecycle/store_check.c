@@ -118,6 +118,7 @@ static void receive_ids(struct store_check *check, struct node_state *state, str
     seeds_note(&join->seeds, address, SEED_OTHER_STORE);
     if (state->stores.count > 0) {
         note_conflict(check, state, &state->stores, &theirs.ids, incoming);
+        state->has_foreign_seed |= theirs.answers_join;
     }
     if (!may_adopt(check, state)) {
         return;
@@ -170,6 +171,7 @@ uint64_t store_check_deadline(const struct store_check *check, const struct join
 bool store_check_step(struct store_check *check, struct node_state *state, struct join *join) {
     struct store_ids *own = &state->stores;
     bool adopts = false;
+    state->has_foreign_seed &= join->state == JOIN_IN_PROGRESS;
     check->may_move &= state->table.live_count == 0;
     if (store_check_deadline(check, join) <= state->now_ns) {
         /* A restored disk moves to another store only if every seed is in that one. */

@@ -249,6 +249,19 @@ Test(two_stores, a_silent_seed_and_an_empty_one_do_not_keep_a_server_from_its_st
     expect_complete(0, 4);
 }
 
+/* Its clients take it for a member of the store that its settings name. */
+Test(two_stores, a_member_on_a_volume_of_the_other_store_serves_neither) {
+    set_removal_delay(LONG_DELAY);
+    form_two_stores();
+    stores_stop(6);
+    swap_identities(6, 7);
+    start_and_ask(7, 0b11);
+    run(60 * SECOND);
+    cr_expect_not(henge_transfers_sees_majority(stores[7][0].transfers));
+    cr_expect(has_cause(7, "not_joined", "which began separately"));
+    expect_clusters_of(3, 0, 2);
+}
+
 /* Its cluster had the same key and label, and its list of servers is senior. */
 Test(two_stores, a_stray_disk_stays_outside) {
     form_after_destroyed_store(7);
@@ -258,6 +271,36 @@ Test(two_stores, a_stray_disk_stays_outside) {
     cr_expect_not(henge_transfers_sees_majority(stores[5][0].transfers));
     cr_expect_eq(stores[5][0].deletes, 0);
     cr_expect(has_cause(5, "not_joined", "which began separately"));
+}
+
+static const char *stores_file(int host) {
+    static char path[HENGE_PATH_BYTES + HENGE_NAME_BYTES + 16];
+    (void)snprintf(path, sizeof(path), "%s/%s.stores", hosts[host].config.data_dir,
+                   hosts[host].config.name);
+    return path;
+}
+
+static void start_router_with(const char *text) {
+    FILE *file = fopen(stores_file(ROUTER), "we");
+    cr_assert(file != nullptr && fputs(text, file) >= 0 && fclose(file) == 0);
+    hosts[ROUTER].config.weight = 0;
+    cr_assert_eq(host_start(ROUTER), HENGE_OK);
+}
+
+Test(two_stores, a_saved_file_names_the_store) {
+    form(3);
+    start_router_with(
+        "# henge stores\nrestorable = no\ncopy = no\nstore = 5d1f3c0a 6b47f3a19c2e\n");
+    cr_expect_eq(host_join(ROUTER, 0, 10 * SECOND), HENGE_TIMEOUT);
+    run(5 * SECOND);
+    cr_expect(has_cause(ROUTER, "stores_differ", "belongs to the store 6b47f3a19c2e"));
+}
+
+Test(two_stores, a_damaged_one_is_set_aside) {
+    form(3);
+    start_router_with("# henge stores\nrestorable = no\ncopy = no\nstore = 5d1f3c0a 6b4");
+    cr_expect_neq(access(stores_file(ROUTER), F_OK), 0);
+    cr_expect_eq(host_join(ROUTER, 0, 10 * SECOND), HENGE_OK);
 }
 
 /* --- The operator's word --- */
@@ -358,10 +401,7 @@ Test(two_stores, a_restored_copy_with_its_own_seeds_leaves_the_original_alone) {
 
 /* Leaves the data_dir as 0.8.0 did. */
 static void forget_stores(int host) {
-    char path[HENGE_PATH_BYTES + HENGE_NAME_BYTES + 16];
-    (void)snprintf(path, sizeof(path), "%s/%s.stores", hosts[host].config.data_dir,
-                   hosts[host].config.name);
-    cr_assert_eq(unlink(path), 0);
+    cr_assert_eq(unlink(stores_file(host)), 0);
 }
 
 static void expect_refused_as_stray(int host) {
