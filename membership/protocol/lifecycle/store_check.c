@@ -1,7 +1,6 @@
 /* store_check.c - see store_check.h. */
 #include "membership/protocol/lifecycle/store_check.h"
 #include "base/hash.h"
-#include "base/min_max.h"
 #include "base/mutant.h"
 #include "membership/state/merge.h"
 
@@ -127,8 +126,7 @@ static void receive_ids(struct store_check *check, struct node_state *state, str
         note_offer(check, state, join, &theirs.ids, incoming);
         join->state = JOIN_IN_PROGRESS; /* a seed without a store may have completed it */
         if (state->stores.count == 0) {
-            join_progress_admitted(&join->progress, state, address,
-                                   max_of(theirs.members, table_size(&state->table) + 1));
+            join_progress_admitted(&join->progress, state, address, theirs.members);
         }
     } else if (join->state == JOIN_DONE && seeds_contain(&join->seeds, address)) {
         join_begin(join, state); /* that seed was down during the join */

@@ -295,12 +295,16 @@ Test(cost, a_new_holder_is_not_saved_as_late_as_an_arrival) {
 }
 
 Test(cost, a_member_that_has_reported_its_ranges_keeps_them_in_a_crash) {
+    set_removal_delay(LONG_DELAY);
     form(MEMBERS);
-    stores_options.is_restored = true;
-    restart(1, 0);
-    stores_options.is_restored = false;
+    stores_stop(1);
+    start_empty(MEMBERS, 0); /* it takes over some ranges, and gives them back */
+    run(60 * SECOND);
+    drain_and_leave(MEMBERS);
+    start_with_disk(1, 0);
     stores[1][0].is_stuck = true;
     run(5 * SECOND);
+    cr_assert_neq(state_of(1), HENGE_TRANSFERS_COMPLETE);
     (void)refill_slowly();
     stores_copy_files(1, "", "old-");
     stores_stop(1);
