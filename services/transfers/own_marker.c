@@ -64,7 +64,12 @@ static bool mark_disk(const struct henge_transfers *transfers, struct marker *ma
     marker->awaits_disk = disk->is_newcomer && takeover_lacks_disks(transfers);
     if (disk->id != 0) {
         marker->disk = disk->id;
-        marker->standing = disk->standing;
+        /* A retired disk is never read again, so no fill must wait for it while it keeps its keys. They
+     * do have to wait for a successor that is still a holder. */
+        const bool is_retired = disk->standing == STANDING_CHECKING &&
+                                transfers->admission.ruling == FINDING_RETIRED &&
+                                !takeover_has_predecessor(transfers);
+        marker->standing = is_retired ? STANDING_DISCARDING : disk->standing;
         marker->is_covered = disk->is_covered;
         marker->is_restored = disk->is_restored;
         marker->checks = disk->checks;

@@ -32,9 +32,10 @@ static void interrupt(struct henge_transfers *transfers, struct store_peer *peer
 void roster_mark_out(struct henge_transfers *transfers, struct store_peer *peer) {
     if (!peer->is_out) {
         /* Its writes lose a copy, unless it has handed them off to a quorum. A fate that is known
-         * has been accounted for. */
+         * has been accounted for, and a ring without a majority says nothing about the owners. */
         const size_t owners = henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]);
-        const bool has_handed_off = peer->marker.is_clear && owners > transfers->replicas / 2;
+        const bool has_too_few = owners <= transfers->replicas / 2 && sees_majority(transfers);
+        const bool has_handed_off = peer->marker.is_clear && !has_too_few;
         if (!has_handed_off && peer->disk.fate < FATE_EVICTED) {
             disk_note_loss(&transfers->disk);
         }

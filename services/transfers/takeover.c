@@ -106,10 +106,16 @@ static bool is_source(const struct store_peer *peer) {
 
 /* As for a fill, that takes enough complete owners, or else all holders. */
 static bool can_refill(struct henge_transfers *transfers, const void *, struct range *piece) {
-    struct owner_peers owners = {};
+    struct owner_peers owners = {}, next = {};
     uint32_t copies = 0, sources = 0, missing = 0;
     owners_add(transfers, transfers->rings.of[HENGE_RING_CURRENT], transfers->replicas, piece,
                &owners);
+    owners_add(transfers, transfers->rings.of[HENGE_RING_NEXT], transfers->replicas, piece, &next);
+    /* Joiners wait for each other, so those that have their data may be waiting for this one. */
+    for (uint32_t i = 0; i < next.count; i++) {
+        const struct store_peer *peer = next.all[i];
+        copies += is_source(peer) && !owners_have(&owners, peer) && !peer->is_behind;
+    }
     peer_table_cut(&transfers->peers, piece);
     struct holder_walk walk = holder_walk_of(&transfers->peers, &owners, *piece);
     for (const struct store_peer *peer; (peer = holder_walk_next(&walk)) != nullptr;) {

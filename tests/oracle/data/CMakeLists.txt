@@ -24,6 +24,14 @@ henge_sim_test(data_oracle_delayed_drain TIER ci
 # A member leaves just as three others crash, and they later vouch for it.
 henge_sim_test(data_oracle_outvoting_leaver TIER ci
     PROGRAM data_oracle ARGUMENTS --quorum all --seed 266)
+# A retired disk waits for copies whose fills, or whose joins, must not wait for it in turn.
+foreach(seed 45 492 941)
+    henge_sim_test(data_oracle_waiting_retiree_${seed} TIER ci
+        PROGRAM data_oracle ARGUMENTS --quorum all --seed ${seed})
+endforeach()
+# A member that restarts alone must not take a departure for the loss of a disk.
+henge_sim_test(data_oracle_lone_restart TIER ci
+    PROGRAM data_oracle ARGUMENTS --quorum all --seed 474)
 henge_seeds(seeds 10)
 foreach(who all some)
     henge_sim_test(data_oracle_quorum_${who} TIER ci SANITIZED long

@@ -239,6 +239,19 @@ Test(takeover, two_retired_disks_that_wait_for_each_other_say_so) {
     }
 }
 
+/* Their replacements may have acknowledged a write that the third member lacks. */
+Test(takeover, nor_does_a_joiner_fill_from_the_third_copy_alone) {
+    form(3);
+    replace_for_a_while(1);
+    replace_for_a_while(2);
+    mount_and_restart(1, 0);
+    mount_and_restart(2, 0);
+    run(10 * SECOND);
+    start_empty(3, 0);
+    run(60 * SECOND);
+    cr_expect_eq(stores_complete_share(3), 0);
+}
+
 Test(takeover, a_replacement_can_itself_be_retired_without_a_restart) {
     set_removal_delay(10 * SECOND);
     form(MEMBERS);
