@@ -152,7 +152,7 @@ Test(data_version, one_needs_an_id_and_the_reverse) {
 /* --- Another database --- */
 
 static void expect_foreign(uint64_t id) {
-    use_database(id, 2 * REACHED);
+    use_database(id, UINT64_C(2) * REACHED);
     expect_refusal("not the one that it last ran with");
 }
 
@@ -197,7 +197,7 @@ static void run_empty(uint64_t id) {
     use_database(id, 1);
     start_empty(HOST, 0);
     run(15 * SECOND);
-    henge_transfers_committed(stores[HOST][0].transfers, 2 * REACHED);
+    henge_transfers_committed(stores[HOST][0].transfers, UINT64_C(2) * REACHED);
     cr_assert_eq(state_of(HOST), HENGE_TRANSFERS_CHECKING);
     stores_stop(HOST);
 }
@@ -224,7 +224,8 @@ Test(data_version, so_does_one_whose_files_have_no_id) {
     stores_stop(HOST);
     stores_stop(1);
     run_empty(OTHER_ID);
-    use_database(OTHER_ID, 2 * REACHED); /* partly filled, and not to be taken for the real one */
+    use_database(OTHER_ID,
+                 UINT64_C(2) * REACHED); /* partly filled, and not to be taken for the real one */
     start_with_disk(HOST, 0);
     run(15 * SECOND);
     cr_expect_eq(state_of(HOST), HENGE_TRANSFERS_CHECKING);
