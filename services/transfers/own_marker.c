@@ -64,8 +64,8 @@ static bool mark_disk(const struct henge_transfers *transfers, struct marker *ma
     marker->awaits_disk = disk->is_newcomer && takeover_lacks_disks(transfers);
     if (disk->id != 0) {
         marker->disk = disk->id;
-        /* A retired disk is never read again, so no fill must wait for it while it keeps its keys. They
-     * do have to wait for a successor that is still a holder. */
+        /* A retired disk is never read again, so no fill must wait for it while it keeps its keys.
+     * A successor that is still a holder is another matter. */
         const bool is_retired = disk->standing == STANDING_CHECKING &&
                                 transfers->admission.ruling == FINDING_RETIRED &&
                                 !takeover_has_predecessor(transfers);
