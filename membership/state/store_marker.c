@@ -169,8 +169,12 @@ bool record_lacks_markers(const struct record *record) {
     return markers.count == 0 && record_metadata_get(record, STORE_ARRIVED_KEY) != nullptr;
 }
 
-bool record_may_hide_markers(const struct record *record) {
+bool record_is_before_0_9(const struct record *record) {
     struct henge_version version;
-    return record_lacks_markers(record) && (!boot_id_version(record_boot_id(record), &version) ||
-                                            (version.major == 0 && version.minor < 9));
+    return !boot_id_version(record_boot_id(record), &version) ||
+           (version.major == 0 && version.minor < 9);
+}
+
+bool record_may_hide_markers(const struct record *record) {
+    return record_lacks_markers(record) && record_is_before_0_9(record);
 }

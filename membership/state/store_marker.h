@@ -135,5 +135,6 @@ bool record_lacks_markers(const struct record *record);
 /* Returns whether it may be running that store all the same. Releases before 0.9.0 omit their
  * markers if the application's metadata leaves no space for them. */
 bool record_may_hide_markers(const struct record *record);
+bool record_is_before_0_9(const struct record *record);
 
 #endif

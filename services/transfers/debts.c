@@ -17,6 +17,7 @@ static void renew_offers(struct henge_transfers *transfers, struct store_peer *p
     peer->offer_ns = peer->offer_wait_ns = 0;
     schedule_add(&transfers->schedule, CHORE_FIND_UNCONTESTED);
     release_disturb(&transfers->release);
+    successors_end_round(transfers);
     schedule_save(&transfers->schedule);
 }
 
@@ -186,6 +187,7 @@ void debts_take_receipt(struct henge_transfers *transfers, struct store_peer *pe
                         struct range range) {
     if (ranges_overlap(&peer->debt, range)) {
         (void)ranges_remove(&peer->debt, &transfers->memory, range);
+        peer->receipt_ns = transfers->now_ns;
         transfers->debts.serves_all |= !ranges_overlap(&transfers->holdings.owned, range);
         schedule_save_late(&transfers->schedule, transfers->now_ns);
         if (peer->offer_from != 0) { /* the last offer did not hold everything */

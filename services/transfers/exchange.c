@@ -189,6 +189,10 @@ void exchange_receive(struct henge_transfers *transfers, const struct store_note
     if (peer->is_foreign && header.kind != STORE_CHECK && header.kind != STORE_TESTIMONY) {
         return;
     }
+    if (header.kind == STORE_CONFIRM || header.kind == STORE_CONFIRMED) {
+        successors_receive(transfers, peer, &header, &reader);
+        return;
+    }
     if (header.kind >= STORE_CHECK) {
         take_disk_message(transfers, peer, &header, &reader);
         return;
@@ -306,6 +310,9 @@ uint64_t exchange_step(struct henge_transfers *transfers) {
         }
         if (peer->source.unreported.count > 0) {
             send_receipts(transfers, peer);
+        }
+        if (peer->unasked.count > 0) {
+            successors_send_questions(transfers, peer);
         }
         if (peer->debt.count > 0 && !peer->is_owed_all && transfers->progress.may_fetch &&
             disk_is_admitted(&transfers->disk)) {

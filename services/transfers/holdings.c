@@ -143,10 +143,10 @@ void holdings_discard(struct holdings *holdings) {
     }
 }
 
-bool holdings_delete_surplus(struct holdings *holdings, uint64_t now_ns, struct range *range_out) {
-    if (!ranges_find_difference(&holdings->stored, &holdings->owned, 0, range_out) ||
-        !ranges_add(&holdings->deleted, holdings->memory, *range_out) ||
-        !ranges_remove(&holdings->stored, holdings->memory, *range_out)) {
+bool holdings_delete(struct holdings *holdings, uint64_t now_ns, struct range range) {
+    ASSERT(!ranges_overlap(&holdings->owned, range));
+    if (!ranges_add(&holdings->deleted, holdings->memory, range) ||
+        !ranges_remove(&holdings->stored, holdings->memory, range)) {
         return false;
     }
     holdings->deleted_ns = now_ns;

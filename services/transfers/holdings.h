@@ -76,8 +76,8 @@ void holdings_revoke(struct holdings *holdings);
 /* The application is about to delete everything. */
 void holdings_discard(struct holdings *holdings);
 
-/* Takes a range for a DELETE. Also returns false if there is no surplus. */
-bool holdings_delete_surplus(struct holdings *holdings, uint64_t now_ns, struct range *range_out);
+/* The application gets a DELETE for the range, which must be surplus. */
+bool holdings_delete(struct holdings *holdings, uint64_t now_ns, struct range range);
 /* Forgets the deleted ranges once the application has had time to remove them. */
 void holdings_expire_deleted(struct holdings *holdings, uint64_t now_ns);
 

@@ -1,8 +1,8 @@
 /* services/transfers/own_marker.c - keeps this store's marker up to date, and holds its node in
  * the JOINING state until the data has arrived.
  *
- * To limit gossip, marker updates are paced at 100 per second, so even an empty drain takes about
- * 10 s among 1,000 members. */
+ * To limit gossip, marker updates are paced at 100 per second, so those that follow a ring change
+ * take about 10 s among 1,000 members. */
 #include "base/min_max.h"
 #include "services/transfers/transfers_internal.h"
 
@@ -21,7 +21,6 @@ static struct outlook outlook_of(const struct henge_transfers *transfers) {
         .has_next = henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]) > 0};
     FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
         outlook.is_waiting |= is_waited_for(transfers, peer);
-        outlook.is_in_debt |= peer->is_in_ring[HENGE_RING_NEXT] && peer_is_owed(peer);
         outlook.is_steady &= peer_is_steady(peer);
     }
     return outlook;
@@ -195,9 +194,10 @@ bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook)
     }
     roster_own_digest(transfers, marker.digest);
     *outlook = outlook_of(transfers);
-    const bool has_handed_off =
-        self->state != HENGE_RING_JOINING && outlook->has_next && !outlook->is_in_debt &&
-        (marker.is_clear || (!outlook->is_waiting && transfers->progress.may_fetch));
+    const bool has_handed_off = self->state != HENGE_RING_JOINING && outlook->has_next &&
+                                transfers->successors.has_receipts &&
+                                (marker.is_clear || (transfers->successors.has_handed_off &&
+                                                     transfers->progress.may_fetch));
     marker.is_clear = !self->is_in_ring[HENGE_RING_NEXT] &&
                       (has_handed_off || transfers->holdings.stored.count == 0);
     marker.is_clear |= disk_is_withdrawing(&transfers->disk);

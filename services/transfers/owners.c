@@ -59,6 +59,13 @@ void owners_add(const struct henge_transfers *transfers, const struct henge_ring
     }
 }
 
+struct owner_peers owners_of(const struct henge_transfers *transfers, enum henge_ring_which which,
+                             struct range *range) {
+    struct owner_peers owners = {.count = 0};
+    owners_add(transfers, transfers->rings.of[which], transfers->replicas, range, &owners);
+    return owners;
+}
+
 struct owner_peers owners_in(const struct henge_transfers *transfers,
                              const struct henge_ring *const rings[2], struct range *range) {
     struct owner_peers owners = {.count = 0};

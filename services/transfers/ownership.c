@@ -234,6 +234,7 @@ static bool prepare(struct henge_transfers *transfers, struct change *change, bo
 static void start_over(struct henge_transfers *transfers, bool has_grown) {
     transfers->rings.changed_ns = transfers->now_ns;
     release_disturb(&transfers->release);
+    successors_end_round(transfers);
     admission_restart_round(transfers);
     retirement_abandon(transfers);
     schedule_add(&transfers->schedule, CHORE_REPLAN | CHORE_FIND_UNCONTESTED | CHORE_LIST_MISSING);

@@ -174,6 +174,8 @@ void peer_table_remove(struct peer_table *peers, uint32_t index) {
         peer_table_prune_holders(peers);
     }
     ranges_clear(&peer->debt, peers->memory);
+    ranges_clear(&peer->unasked, peers->memory);
+    ranges_clear(&peer->confirmed, peers->memory);
     ranges_clear(&peer->disk.lapsed, peers->memory);
     ranges_clear(&peer->testimony.doubts, peers->memory);
     memory_release(peers->memory, peer, sizeof(*peer), HENGE_MEMORY_CORE);

@@ -33,6 +33,7 @@ struct store_peer {
     bool has_other_names; /* it has stores of this role, but none of this name */
     bool lacks_markers;   /* it is up, and record_lacks_markers */
     bool hides_markers;   /* record_may_hide_markers, so nothing is known about its disk */
+    bool is_before_0_9;   /* its release */
     bool is_foreign;      /* it belongs to another store (origin.h) */
     bool had_store;       /* in any generation */
     bool is_new_name;     /* no disk has been seen to take over under this name */
@@ -58,6 +59,12 @@ struct store_peer {
     uint64_t serial;    /* rises with every new debt, which invalidates earlier receipts */
     uint64_t offer_ns, offer_wait_ns; /* when to send the next offer, and the backoff after it */
     uint64_t offer_from;              /* the hash at which that offer starts */
+    uint64_t receipt_ns;              /* when it last paid off a debt */
+
+    /* successors.c: the peer as an owner of ranges that this store is to give up. */
+    uint64_t review;         /* the last one in which it was such an owner */
+    struct ranges unasked;   /* a question about these is due */
+    struct ranges confirmed; /* its answers in this round */
 
     uint64_t given_up_for; /* takeover.c: the generation whose previous disk is given up, or 0 */
 

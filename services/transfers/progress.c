@@ -2,8 +2,8 @@
  * store's progress, and decides when the member may become ACTIVE, leave, or delete.
  *
  *     a JOINING member   becomes ACTIVE when all joining members have their ranges
- *     a DRAINING member  may leave when all next owners have their ranges and it owes them nothing
- *     an ACTIVE member   deletes what it does not own when that has been true for keep_ms
+ *     a DRAINING member  may leave when the owners have taken over all its ranges (successors.c)
+ *     an ACTIVE member   deletes a range that it does not own keep_ms after they have fetched it
  *
  * Neither of the last two happens if the next ring cannot spare the member (departure.c). */
 #include "services/transfers/transfers_internal.h"
@@ -208,12 +208,12 @@ static void decide(struct henge_transfers *transfers, const struct outlook *outl
                        views_delayed == transfers->progress.views_delayed,
         .is_calm = self->state == HENGE_RING_ACTIVE && is_steady && outlook->has_next &&
                    !outlook->is_waiting,
-        .is_waiting = outlook->is_waiting,
         .lacks_successors = departure_lacks_successors(transfers),
-        .has_surplus = holdings_have_surplus(&transfers->holdings),
+        .has_released = self->state == HENGE_RING_ACTIVE && !transfers->roster.is_pending &&
+                        transfers->successors.released.count > 0,
         .is_draining = self->state == HENGE_RING_DRAINING,
-        .has_handed_off =
-            self->marker.is_clear && outlook->has_next && transfers->progress.may_fetch};
+        .has_handed_off = transfers->successors.has_handed_off && self->marker.is_clear &&
+                          outlook->has_next && transfers->progress.may_fetch};
     transfers->progress.views_delayed = views_delayed;
     /* For the conversion to a managed topology (core/roles/topology_link.h). */
     atomic_store_explicit(&transfers->link->is_settled,
@@ -295,7 +295,8 @@ static uint64_t step(struct henge_transfers *transfers, bool is_soon) {
     schedule_done(&transfers->schedule, CHORE_REPLAN);
     schedule_add(&transfers->schedule, CHORE_FIND_FETCH);
     complete_publish(transfers);
-    const uint64_t exchange_ns = exchange_step(transfers);
+    const uint64_t review_ns = successors_step(transfers);
+    const uint64_t exchange_ns = time_earlier(review_ns, exchange_step(transfers));
     is_soon |= own_marker_step(transfers, &outlook);
     decide(transfers, &outlook);
     departure_step(transfers);

@@ -23,7 +23,7 @@ static bool is_running(const struct henge_transfers *transfers, const struct sto
 static bool has_exchange(const struct store_peer *peer) {
     const struct source *source = &peer->source;
     return peer_is_owed(peer) || source->asked_ns != 0 || source->wanted.count > 0 ||
-           source->taken.count > 0 || source->unreported.count > 0;
+           source->taken.count > 0 || source->unreported.count > 0 || peer->unasked.count > 0;
 }
 
 static bool has_trusted_disk(const struct store_peer *peer) {

@@ -37,8 +37,8 @@ void release_confirm_clear(struct release *release, bool is_clear) {
 static void decide_drain(struct release *release, const struct release_facts *facts,
                          uint64_t now_ns) {
     release->clear_ns = facts->is_informed ? release->clear_ns : now_ns;
-    const bool is_drained = facts->has_handed_off && !facts->is_waiting &&
-                            !facts->lacks_successors && release->is_clear_known &&
+    const bool is_drained = facts->has_handed_off && !facts->lacks_successors &&
+                            release->is_clear_known &&
                             now_ns - release->clear_ns >= CLEAR_SPREADS_NS;
     if (!facts->is_draining) {
         release->drain = DRAIN_NONE;
@@ -50,11 +50,10 @@ static void decide_drain(struct release *release, const struct release_facts *fa
 bool release_decide(struct release *release, const struct release_facts *facts, uint64_t now_ns) {
     const bool is_calm = facts->is_informed && facts->is_calm;
     release->calm_ns = is_calm ? time_earlier(release->calm_ns, now_ns) : TIME_NEVER;
-    const bool is_kept_long_enough = is_calm && now_ns - release->calm_ns >= release->keep_ns;
-    release->may_delete = is_kept_long_enough && release->is_quiesced && facts->has_surplus &&
+    release->may_delete = facts->is_informed && release->is_quiesced && facts->has_released &&
                           !facts->lacks_successors;
     decide_drain(release, facts, now_ns);
-    return is_kept_long_enough;
+    return is_calm && now_ns - release->calm_ns >= release->keep_ns;
 }
 
 void release_stop_deleting(struct release *release) {
@@ -72,6 +71,6 @@ void release_report_drained(struct release *release) {
 
 void release_verify(const struct release *release) {
     ASSERT(!release->is_quiesced || release->view != 0);
-    ASSERT(!release->may_delete || (release->is_quiesced && release->calm_ns != TIME_NEVER));
+    ASSERT(!release->may_delete || release->is_quiesced);
     ASSERT(!release->may_delete || release->drain == DRAIN_NONE);
 }

@@ -23,12 +23,11 @@ struct release {
 /* What a poll has found. */
 struct release_facts {
     bool is_informed;      /* the store would have noticed if an owner had restarted */
-    bool is_calm;          /* the member is ACTIVE, and no data has to move */
-    bool is_waiting;       /* for a next owner, to fetch its data or to say that it has */
+    bool is_calm;          /* the member is ACTIVE, and no data has to move anywhere */
     bool lacks_successors; /* too few owners remain to take over its copies */
-    bool has_surplus;
+    bool has_released;     /* it is ACTIVE, and the owners have taken over some of its surplus */
     bool is_draining;
-    bool has_handed_off; /* its marker is clear, under a ring that has settled and has an owner */
+    bool has_handed_off; /* they have taken over everything, and its marker says so */
 };
 
 struct release release_of(uint64_t keep_ns);
@@ -39,7 +38,7 @@ void release_scanned(struct release *release, uint64_t view_number);
 /* No reader uses a view before release->view. */
 void release_quiesce(struct release *release);
 
-/* Data has to move, so keep_ms starts again. */
+/* Data has to move, which ends the calm. */
 void release_disturb(struct release *release);
 void release_announce_clear(struct release *release, uint64_t now_ns);
 /* A next owner has named this member as out. That counts only if its marker is clear. */

@@ -63,7 +63,7 @@ static void report_state(struct henge_transfers *transfers) {
         !holdings_have_next(&transfers->holdings)) {
         return;
     }
-    if (write_names(transfers, is_waited_for, names) == 0) {
+    if (write_names(transfers, delays_member, names) == 0) {
         if (is_joining) {
             return;
         }
@@ -112,7 +112,7 @@ static void report_surplus(struct henge_transfers *transfers) {
                          transfers->self->state == HENGE_RING_ACTIVE &&
                          holdings_have_surplus(&transfers->holdings);
     if (is_due(transfers, is_held, REPEAT_NS, &transfers->reports.surplus_ns) &&
-        write_names(transfers, is_waited_for, names) > 0) {
+        write_names(transfers, delays_handoff, names) > 0) {
         log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: DELETE is held back until these members have fetched their data: %s",
                   transfers->self->name, names);

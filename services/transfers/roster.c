@@ -212,6 +212,7 @@ static void take_marker(struct henge_transfers *transfers, struct store_peer *pe
     peer->is_stalled = record_has_stalled_store(member->record);
     peer->lacks_markers = member->status <= HENGE_SUSPECT && record_lacks_markers(member->record);
     peer->hides_markers = record_may_hide_markers(member->record);
+    peer->is_before_0_9 = record_is_before_0_9(member->record);
     note_first_disk(transfers, peer);
     peer->had_store |= marker != NULL || peer->lacks_markers;
     /* The last marker of a store that is closed stands, but a hidden one may have keys anywhere. */

@@ -64,6 +64,18 @@ struct debts {
     bool serves_all;           /* an owner has fetched a range that this member does not own */
 };
 
+/* successors.c */
+struct successors {
+    uint64_t reviews;         /* counts them */
+    uint64_t round, round_ns; /* 0: nothing has been asked */
+    uint64_t ask_ns;
+    bool has_answers; /* that no review has seen */
+    /* The result of the last review. The flags are false for a member of the next ring. */
+    struct ranges released; /* surplus that may be deleted */
+    bool has_receipts;      /* for everything that is stored */
+    bool has_handed_off;    /* and the answers too */
+};
+
 /* roster.c */
 struct roster {
     uint64_t scans; /* counts the full ones */
@@ -314,6 +326,7 @@ struct henge_transfers {
     struct release release;
     struct peer_table peers;
 
+    struct successors successors;
     struct debts debts;
     struct last_scan last_scan;
     struct roster roster;

@@ -9,7 +9,7 @@
  *     u8   kind
  *     u64  first word; see struct store_header
  *     u64  second word
- *     u16  entries; each starts with u64 first hash, u64 last hash (kinds 1 to 4, and 10)
+ *     u16  entries; each starts with u64 first hash, u64 last hash (kinds 1 to 4, 10, 15 and 16)
  *          or u64 name hash, u64 generation (kinds 5 and 6)
  *          or u64 disk, u64 generation in which it was last trusted (kind 9)
  *          or u64 name hash, u64 disk (kinds 11 to 14)
@@ -37,7 +37,12 @@
  *    12 FATE     What has become of this disk. It can also say yes to a REFILLED.
  *    13 COUNTER  The disk has synced this value (disk_counter.c). A witness that has seen a
  *                higher one replies with that, and with the same entry.
- *    14 GIVE_UP  An operator has given up the disk that this one replaces (takeover.c). */
+ *    14 GIVE_UP  An operator has given up the disk that this one replaces (takeover.c).
+ *
+ * Releases before 0.9.0 drop these two (successors.c):
+ *
+ *    15 CONFIRM  Which of these ranges do you have completely, and own in the next ring?
+ *    16 CONFIRMED  The reply, unless there are none. */
 #ifndef SERVICES_TRANSFERS_STORE_WIRE_H
 #define SERVICES_TRANSFERS_STORE_WIRE_H
 
@@ -57,7 +62,9 @@ enum store_message_kind {
     STORE_REFILLED,
     STORE_FATE,
     STORE_COUNTER,
-    STORE_GIVE_UP
+    STORE_GIVE_UP,
+    STORE_CONFIRM,
+    STORE_CONFIRMED
 };
 
 /* What a witness has on record under a name. */
@@ -97,7 +104,7 @@ struct store_header {
         struct {
             uint64_t unused;
             uint64_t round;
-        } ask;
+        } ask, confirm;
         struct {
             uint64_t serial; /* as in an offer */
             uint64_t round;
@@ -127,7 +134,7 @@ struct store_header {
 struct store_entry {
     union {
         uint64_t words[2];
-        struct range range; /* OFFER, RECEIPT, ASK, ANSWER, TESTIMONY */
+        struct range range; /* OFFER, RECEIPT, ASK, ANSWER, TESTIMONY, CONFIRM, CONFIRMED */
         struct {
             uint64_t id, generation;
         } member; /* MISSING, OUT */

@@ -15,7 +15,6 @@
  *   holder returns or is evicted.
  * - Before a fill, a member asks at most 16 others. If no copy is complete and there are more
  *   holders than that, the range can become complete before the remaining ones have handed off.
- * - One owner that is down or behind delays DELETE on all members, as does a join or a drain.
  * - If a store may hold any key, every owner fetches all of its ranges from it once. Besides a
  *   start without saved state, this happens when a member drains after a restart, unless witnesses
  *   have vouched for its disk, and to one that could accept writes while it owned the whole ring.
@@ -269,6 +268,7 @@ void henge_transfers_destroy(struct henge_transfers *transfers) {
     }
     holdings_deinit(&transfers->holdings);
     disk_deinit(&transfers->disk);
+    successors_deinit(transfers);
     debts_deinit(transfers);
     inquiries_deinit(transfers);
     takeover_deinit(transfers);
@@ -320,7 +320,7 @@ size_t henge_transfers_waits_for(struct henge_transfers *transfers, uint16_t *sl
         }
         left--;
         if (is_polled
-                ? is_waited_for(transfers, peer_table_find(&transfers->peers, hash64_text(name)))
+                ? delays_member(transfers, peer_table_find(&transfers->peers, hash64_text(name)))
                 : lacks_fingerprint(view, slot, fingerprint)) {
             if (count < capacity) {
                 slots_out[count] = (uint16_t)slot;
@@ -336,7 +336,7 @@ size_t henge_transfers_waits_for(struct henge_transfers *transfers, uint16_t *sl
 
 static bool next_delete(struct henge_transfers *transfers, struct henge_transfer_event *event) {
     struct range range;
-    if (!holdings_delete_surplus(&transfers->holdings, transfers->now_ns, &range)) {
+    if (!successors_take_deletion(transfers, &range)) {
         release_stop_deleting(&transfers->release);
         return false;
     }

@@ -7,7 +7,7 @@
  * As a holder, it owes a range to every owner that may lack one of its writes there: an owner that
  * is new, has restarted or was down, and all owners once it stops owning the range itself. It
  * offers the range, the owner fetches it from this member alone (a handoff), and the owner's
- * receipt cancels the debt. Invariant: DELETE and DRAINED are issued only without debts.
+ * receipt cancels the debt. Invariant: a range is given up only without debts in it.
  *
  * As an owner, it fills each range that it does not have completely. It first asks the possible
  * holders what they have (an inquiry). Invariant: a range becomes complete only through a fetch
@@ -32,8 +32,9 @@
  *
  *     owners.c         looks up the owners of ranges
  *     quiet.c          which peers a poll can skip
- *     debts.c          what each owner has yet to fetch from this member
  *     outgoing.c       builds datagrams
+ *     successors.c     which ranges their owners have taken over
+ *     debts.c          what each owner has yet to fetch from this member
  *     witness.c        what has become of the other members' disks
  *     disk_counter.c   detects a disk that has gone back in time
  *     database.c       ties the store's files to the engine's database
@@ -106,7 +107,9 @@ struct store_peer *peer_in(const struct henge_transfers *transfers, const struct
 /* Adds the first `count` owners of range->first, and shortens the range to where they apply. */
 void owners_add(const struct henge_transfers *transfers, const struct henge_ring *ring,
                 uint32_t count, struct range *range, struct owner_peers *owners);
-/* The same for the owners in either ring. */
+/* The same for all owners in one of the store's rings, and for those in either of two rings. */
+struct owner_peers owners_of(const struct henge_transfers *transfers, enum henge_ring_which which,
+                             struct range *range);
 struct owner_peers owners_in(const struct henge_transfers *transfers,
                              const struct henge_ring *const rings[2], struct range *range);
 /* Visits a set in pieces that have the same owners. `visit` shortens the piece to that end. */
@@ -142,6 +145,18 @@ void quiet_step(struct henge_transfers *transfers);
 static inline bool has_lasted(const struct henge_transfers *transfers, uint64_t since_ns) {
     return since_ns != TIME_NEVER && transfers->now_ns - since_ns >= transfers->release.keep_ns;
 }
+
+/* successors.c */
+/* The answers so far no longer count. */
+void successors_end_round(struct henge_transfers *transfers);
+void successors_send_questions(struct henge_transfers *transfers, struct store_peer *peer);
+void successors_receive(struct henge_transfers *transfers, struct store_peer *peer,
+                        const struct store_header *header, struct bytes_reader *reader);
+/* Updates the result in struct successors. Returns when it next has work. */
+uint64_t successors_step(struct henge_transfers *transfers);
+/* Takes a released range for a DELETE. Also returns false if there is none. */
+bool successors_take_deletion(struct henge_transfers *transfers, struct range *range_out);
+void successors_deinit(struct henge_transfers *transfers);
 
 /* debts.c. The context of the two visitors is the new pair of rings. */
 piece_visitor owe_new_owners, owe_all_owners;
@@ -481,7 +496,6 @@ void report_step(struct henge_transfers *transfers);
 /* own_marker.c */
 struct outlook {
     bool is_waiting; /* for any member: see is_waited_for */
-    bool is_in_debt; /* to a member of the next ring that can send receipts */
     bool is_steady;  /* the current and the next ring place every range alike */
     bool has_next;   /* the next ring has an owner */
 };
@@ -516,6 +530,19 @@ static inline bool is_waited_for(const struct henge_transfers *transfers,
         return peer->is_up && peer->state == HENGE_RING_JOINING && peer->is_behind;
     }
     return peer->is_behind || peer_is_owed(peer);
+}
+
+/* The same among the owners of the ranges that this store is to give up. */
+static inline bool delays_handoff(const struct henge_transfers *transfers,
+                                  const struct store_peer *peer) {
+    return peer->review == transfers->successors.reviews && is_waited_for(transfers, peer);
+}
+
+/* The test behind henge_transfers_waits_for. */
+static inline bool delays_member(const struct henge_transfers *transfers,
+                                 const struct store_peer *peer) {
+    return transfers->roster.is_departing ? delays_handoff(transfers, peer)
+                                          : is_waited_for(transfers, peer);
 }
 
 #endif

@@ -114,8 +114,24 @@ static void verify_counter(const struct henge_transfers *transfers) {
     ASSERT((transfers->directory.lock.fd >= 0) == (transfers->env->config->data_dir[0] != '\0'));
 }
 
-/* Data is given up only if there are enough next owners, and each is up, has its ranges, and is
- * owed nothing. */
+static void verify_receipts(const struct henge_transfers *transfers, const struct ranges *given) {
+    for (uint32_t i = 0; i < given->count; i++) {
+        for (struct range piece = given->all[i];;
+             piece = (struct range){piece.last + 1, given->all[i].last}) {
+            const struct owner_peers owners = owners_of(transfers, HENGE_RING_NEXT, &piece);
+            for (uint32_t k = 0; k < owners.count; k++) {
+                const struct store_peer *peer = owners.all[k];
+                ASSERT(peer != transfers->self && peer->is_up && !peer->is_owed_all);
+                ASSERT(!ranges_overlap(&peer->debt, piece));
+            }
+            if (piece.last == given->all[i].last) {
+                break;
+            }
+        }
+    }
+}
+
+/* A range is given up only if there are enough next owners, and each is up and has fetched it. */
 static void verify_release(const struct henge_transfers *transfers) {
     const struct release *release = &transfers->release;
     if (!release->may_delete && release->drain != DRAIN_DONE) {
@@ -127,12 +143,8 @@ static void verify_release(const struct henge_transfers *transfers) {
     /* The node must know of a finished drain, or it could still withdraw it. */
     ASSERT(release->may_delete || transfers->departure.has_let_go);
     ASSERT(release->may_delete || !transfers->self->is_in_ring[HENGE_RING_NEXT]);
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        const struct store_peer *peer = transfers->peers.all[i];
-        ASSERT(!release->may_delete || peer_is_steady(peer));
-        ASSERT(!peer->is_in_ring[HENGE_RING_NEXT] ||
-               (peer->is_up && !peer->is_behind && !peer_is_owed(peer)));
-    }
+    verify_receipts(transfers, release->may_delete ? &transfers->successors.released
+                                                   : &transfers->holdings.stored);
 }
 
 void transfers_verify(const struct henge_transfers *transfers) {

@@ -28,7 +28,7 @@ target_compile_definitions(test_state_file
 set(quorum_sources test_creation.c test_departures.c test_directories.c test_usable_copies.c
     test_cost.c test_metadata.c test_alarms.c test_takeover.c test_data_version.c
     test_old_disks.c test_quorum_writes.c test_retirement.c test_tidiness.c test_votes.c stores.c
-    test_two_stores.c
+    test_successors.c test_two_stores.c
     ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
 henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transfers simulation)
 
@@ -68,6 +68,7 @@ if(HENGE_SANITIZE STREQUAL "")
     henge_mutant_test(quorum STALLED_STORE_COUNTS usable_copies/a_hung_engine)
     henge_mutant_test(quorum DEPARTURE_NEVER_WITHDRAWN departures/just_enough)
     henge_mutant_test(quorum RELEASED_WITHOUT_SUCCESSORS departures/without_await_data)
+    henge_mutant_test(quorum RECEIPTS_SUFFICE successors/a_silent_owner)
     henge_mutant_test(quorum WEIGHT_DROPS_BEFORE_HANDOFF departures/a_weight_of_0)
     henge_mutant_test(quorum PROVISIONAL_RANGE_KEPT departures/successors_fetch_again)
     henge_mutant_test(quorum UNPOLLED_RINGS_IGNORED departures/a_stalled_successor)

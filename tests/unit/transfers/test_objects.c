@@ -43,14 +43,13 @@ Test(objects, a_range_that_is_lost_and_regained_is_incomplete) {
     holdings_deinit(&holdings);
 }
 
-Test(objects, only_the_surplus_is_deleted) {
+Test(objects, a_deleted_range_is_no_longer_surplus) {
     struct holdings holdings = holdings_of(&memory, &schedule);
-    struct range range;
     own(&holdings, SET(0, 99));
     own(&holdings, SET(0, 49));
-    cr_assert(holdings_delete_surplus(&holdings, 0, &range));
-    cr_expect(range.first == 50 && range.last == 99);
-    cr_expect_not(holdings_delete_surplus(&holdings, 0, &range));
+    cr_expect(holdings_have_surplus(&holdings));
+    cr_assert(holdings_delete(&holdings, 0, (struct range){50, 99}));
+    cr_expect_not(holdings_have_surplus(&holdings));
     holdings_deinit(&holdings);
 }
 
@@ -68,8 +67,8 @@ Test(objects, an_absence_turns_the_complete_ranges_into_a_saved_claim) {
     disk_verify(&disk);
 }
 
-Test(objects, a_disturbance_or_an_old_reader_delays_deletion) {
-    const struct release_facts calm = {.is_informed = true, .is_calm = true, .has_surplus = true};
+Test(objects, a_disturbance_ends_the_calm_and_an_old_reader_delays_deletion) {
+    const struct release_facts calm = {.is_informed = true, .is_calm = true, .has_released = true};
     struct release release = release_of(10);
     cr_expect_not(release_decide(&release, &calm, 0));
     release_disturb(&release);
