@@ -36,7 +36,7 @@ static bool read_key(struct clients *clients, const struct engine *via, uint32_t
 static bool read_and_write(struct clients *clients, uint32_t key) {
     const struct member *via;
     do {
-        via = cluster_member(draw(clients, clients->members + 1));
+        via = cluster_member(draw(clients, clients->hosts));
     } while (via->machine.node == NULL);
     const bool is_read = read_key(clients, &via->engine, key);
     return write_key(clients, &via->engine, key) && is_read;
@@ -68,7 +68,7 @@ bool clients_find_all_settled(const struct clients *clients) {
 }
 
 struct clients clients_of(const struct cluster_shape *shape) {
-    const struct clients clients = {.members = shape->members,
+    const struct clients clients = {.hosts = cluster_hosts(shape),
                                     .keys = shape->keys,
                                     .random = random_of_seed(shape->seed),
                                     .all = calloc(shape->keys + 1, sizeof(struct key))};

@@ -7,7 +7,7 @@
 #include "bench/transfers/cluster.h"
 
 struct clients {
-    uint32_t members, keys;
+    uint32_t hosts, keys;
     struct random random;
     struct key {
         uint32_t writes;

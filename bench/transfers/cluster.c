@@ -15,12 +15,12 @@ static struct {
     struct fleet fleet;
     uint64_t *hashes;
     struct keyspace keys;
-    struct member members[CLUSTER_MEMBERS_MAX + 1];
+    struct member members[CLUSTER_MEMBERS_MAX + CLUSTER_JOINERS_MAX];
     uint64_t fetches, bytes_of_stopped;
 } cluster;
 
 struct member *cluster_member(uint32_t index) {
-    return index <= cluster.shape.members ? &cluster.members[index] : NULL;
+    return index < cluster_hosts(&cluster.shape) ? &cluster.members[index] : NULL;
 }
 
 /* --- Time and usage --- */
@@ -29,7 +29,7 @@ void cluster_tick(void) {
     const uint64_t now_ns = cluster.fleet.now_ns + CLUSTER_TICK_MS * NS_PER_MS;
     while (fleet_poll(&cluster.fleet, now_ns) <= now_ns) {
     }
-    for (uint32_t i = 0; i <= cluster.shape.members; i++) {
+    for (uint32_t i = 0; i < cluster_hosts(&cluster.shape); i++) {
         struct engine *engine = &cluster.members[i].engine;
         if (engine->transfers != NULL) {
             (void)engine_advance(engine);
@@ -51,7 +51,7 @@ static uint64_t bytes_sent(const struct member *member) {
 struct usage cluster_usage(void) {
     struct usage usage = {cluster.fleet.now_ns / NS_PER_MS, cluster.fetches,
                           cluster.bytes_of_stopped, disks_bytes_written()};
-    for (uint32_t i = 0; i <= cluster.shape.members; i++) {
+    for (uint32_t i = 0; i < cluster_hosts(&cluster.shape); i++) {
         usage.sent_bytes +=
             cluster.members[i].machine.node != NULL ? bytes_sent(&cluster.members[i]) : 0;
     }
@@ -82,7 +82,7 @@ static bool has_data(const struct engine *engine) {
 
 bool cluster_is_stable(void) {
     uint64_t fingerprint = 0;
-    for (uint32_t i = 0; i <= cluster.shape.members; i++) {
+    for (uint32_t i = 0; i < cluster_hosts(&cluster.shape); i++) {
         const struct member *member = &cluster.members[i];
         if (member->machine.node != NULL &&
             (!has_stable_ring(member, &fingerprint) ||
@@ -146,7 +146,7 @@ static void configure(const struct cluster_shape *shape, struct henge_config *co
     config->vnodes = shape->vnodes;
     config->insecure = 1;
     config->random_seed = shape->seed;
-    config->readers_max = 2 * (shape->members + 1) + 8;
+    config->readers_max = 2 * cluster_hosts(shape) + 8;
     /* Timers fire only at a tick. */
     config->probe_timeout_min_ms = 5 * CLUSTER_TICK_MS;
     config->health_slow_ms = 0;
@@ -169,10 +169,10 @@ void cluster_create(const struct cluster_shape *shape) {
     cluster.keys = keyspace_spread(cluster.hashes, shape->keys, CLUSTER_REPLICAS);
     configure(shape, &config);
     fleet_init(&cluster.fleet, &(struct fleet_options){.kind = FLEET_ONE_RUNTIME,
-                                                       .hosts = shape->members + 1,
+                                                       .hosts = cluster_hosts(shape),
                                                        .config = &config,
                                                        .stop = stop_application});
-    for (uint32_t i = 0; i <= shape->members; i++) {
+    for (uint32_t i = 0; i < cluster_hosts(shape); i++) {
         struct machine *machine = &cluster.members[i].machine;
         snprintf(machine->name, sizeof(machine->name), "node-%u", i);
         snprintf(machine->data_dir, sizeof(machine->data_dir), "%s/%u", root, i);
@@ -185,7 +185,7 @@ void cluster_create(const struct cluster_shape *shape) {
 
 void cluster_destroy(void) {
     fleet_deinit(&cluster.fleet);
-    for (uint32_t i = 0; i <= cluster.shape.members; i++) {
+    for (uint32_t i = 0; i < cluster_hosts(&cluster.shape); i++) {
         cluster_erase(i);
     }
     free(cluster.hashes);

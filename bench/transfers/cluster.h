@@ -7,14 +7,21 @@
 
 #include "tools/sim/fleet/engine.h"
 
-enum { CLUSTER_MEMBERS_MAX = 2000, CLUSTER_ZONES = 3, CLUSTER_REPLICAS = 3, CLUSTER_TICK_MS = 50 };
+enum { CLUSTER_MEMBERS_MAX = 2000, CLUSTER_JOINERS_MAX = 200 };
+enum { CLUSTER_ZONES = 3, CLUSTER_REPLICAS = 3, CLUSTER_TICK_MS = 50 };
 
 struct cluster_shape {
-    uint32_t members; /* at the start; one more can join */
+    uint32_t members; /* at the start */
+    uint32_t joiners;
+    uint32_t dead; /* during the drain */
     uint32_t vnodes;
     uint32_t keys; /* 0: the members run no store */
     uint64_t seed;
 };
+
+static inline uint32_t cluster_hosts(const struct cluster_shape *shape) {
+    return shape->members + shape->joiners;
+}
 
 struct member {
     struct machine machine;
@@ -41,7 +48,7 @@ void cluster_erase(uint32_t index);
 void cluster_tick(void);
 struct usage cluster_usage(void);
 /* Whether all running members are ACTIVE, have exactly these members in both rings, and wait for
- * no data. That is when an operator may make the next change. */
+ * no data. */
 bool cluster_is_stable(void);
 
 #endif

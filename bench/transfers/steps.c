@@ -10,6 +10,7 @@ enum {
     CHECK_MS = 1000,
     RESTART_MS = 2000,
     REPLACEMENT_MS = 30000,
+    DEATH_MS = 60000, /* to be declared dead, but not to be removed */
     QUIET_MS = 20000, /* for the last updates to spread */
     IDLE_MS = 60000,
     LIMIT_MS = 900000,
@@ -73,7 +74,9 @@ static void restart(struct run *run) {
 }
 
 static void join(struct run *run) {
-    cluster_start(run->shape->members);
+    for (uint32_t i = run->shape->members; i < cluster_hosts(run->shape); i++) {
+        cluster_start(i);
+    }
 }
 
 static bool is_drained(const struct run *run) {
@@ -81,11 +84,58 @@ static bool is_drained(const struct run *run) {
     return cluster_member(RESTARTED)->engine.is_drained;
 }
 
+static bool shares_range(uint32_t index) {
+    const struct machine *machine = &cluster_member(RESTARTED)->machine;
+    const struct henge_view *view;
+    struct henge_member other;
+    struct henge_ring_range range;
+    struct henge_route route;
+    bool shares = false;
+    henge_reader_begin(machine->reader, &view);
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    REQUIRE_OK(henge_members_find(view, cluster_member(index)->machine.name, &other));
+    for (size_t i = 0; henge_ring_range_at(ring, i, &range) == HENGE_OK; i++) {
+        REQUIRE_OK(henge_ring_owners(ring, range.until, CLUSTER_REPLICAS, &route));
+        shares |=
+            henge_route_has(&route, henge_view_self(view)) && henge_route_has(&route, other.slot);
+    }
+    henge_reader_end(machine->reader);
+    return shares;
+}
+
+/* They are in one zone, so that every key keeps its quorum. It is not the zone of the member that
+ * is to drain, so they gain none of its ranges either. */
+static void stop_strangers(struct run *run) {
+    uint32_t left = run->shape->dead;
+    for (uint32_t i = RESTARTED + 1; left > 0; i += CLUSTER_ZONES) {
+        require(
+            i < run->shape->members,
+            "too few members share no range with the one that drains: lower --dead or --vnodes");
+        if (!shares_range(i)) {
+            cluster_stop(i);
+            left--;
+        }
+    }
+    wait_ms(run, run->shape->dead > 0 ? DEATH_MS : 0);
+}
+
+static void start_strangers(const struct run *run) {
+    for (uint32_t i = RESTARTED + 1; i < run->shape->members; i++) {
+        if (cluster_member(i)->machine.node == NULL) {
+            cluster_start(i);
+        }
+    }
+}
+
 static void drain(struct run *run) {
+    stop_strangers(run);
     struct henge_node *node = cluster_member(RESTARTED)->machine.node;
     REQUIRE_OK(henge_node_set_ring_state(node, HENGE_RING_DRAINING));
     if (has_store(run)) {
+        const uint64_t start_ms = cluster_usage().ms;
         wait_until(run, is_drained, "drained");
+        require(run->shape->dead == 0 || cluster_usage().ms - start_ms < DEATH_MS,
+                "the drain has waited for a member that shares no range");
     } else {
         wait_ms(run, QUIET_MS);
     }
@@ -93,6 +143,7 @@ static void drain(struct run *run) {
     require_ok(status == HENGE_TIMEOUT ? HENGE_OK : status, "henge_node_leave");
     wait_ms(run, CHECK_MS);
     cluster_stop(RESTARTED);
+    start_strangers(run);
 }
 
 uint32_t steps_rack_size(uint32_t members) {

@@ -14,7 +14,7 @@
 enum { MEMBERS_MIN = 9, ROWS_PER_STEP = 6, ROW_NAME_BYTES = 48 };
 
 static const char help[] =
-    "usage: bench_transfers [--json] [--members N] [--vnodes N] [--seed N]\n"
+    "usage: bench_transfers [--json] [--members N] [--vnodes N] [--joiners N] [--dead N] [--seed N]\n"
     "\n"
     "Takes a simulated quorum store in three zones through its creation, a restart, a join, the\n"
     "drain of the restarted member, and the replacement of a rack, which is a fiftieth of the\n"
@@ -23,6 +23,8 @@ static const char help[] =
     "  --json       one JSON object instead of the table\n"
     "  --members N  members at the start, 9..2000 (100)\n"
     "  --vnodes N   virtual nodes per member, 1..1000 (100)\n"
+    "  --joiners N  members that join at the same time, 1..200 (1)\n"
+    "  --dead N     members that are dead during the drain, and share no range with it (none)\n"
     "  --seed N     of the members and the clients (1)\n"
     "  --help       this text\n";
 
@@ -91,9 +93,11 @@ static void print_json(const struct cluster_shape *shape, const struct costs *st
 }
 
 int main(int argc, char **argv) {
-    size_t members = 100, vnodes = 100, seed = 1;
+    size_t members = 100, vnodes = 100, joiners = 1, dead = 0, seed = 1;
     const struct report_number numbers[] = {{"members", &members, CLUSTER_MEMBERS_MAX},
                                             {"vnodes", &vnodes, 1000},
+                                            {"joiners", &joiners, CLUSTER_JOINERS_MAX},
+                                            {"dead", &dead, CLUSTER_MEMBERS_MAX},
                                             {"seed", &seed, UINT32_MAX},
                                             {0}};
     bool json = false;
@@ -105,7 +109,11 @@ int main(int argc, char **argv) {
         fprintf(stderr, "bench_transfers: --members must be at least %d\n", MEMBERS_MIN);
         return 2;
     }
-    struct cluster_shape shape = {(uint32_t)members, (uint32_t)vnodes, .seed = seed};
+    struct cluster_shape shape = {.members = (uint32_t)members,
+                                  .joiners = (uint32_t)joiners,
+                                  .dead = (uint32_t)dead,
+                                  .vnodes = (uint32_t)vnodes,
+                                  .seed = seed};
     const struct costs bare = steps_run(&shape);
     shape.keys = shape.members * shape.vnodes; /* most ranges then have one */
     const struct costs store = steps_run(&shape);
