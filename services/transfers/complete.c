@@ -25,13 +25,11 @@ struct complete_set {
 };
 
 static struct basis basis_of(const struct henge_transfers *transfers) {
-    const bool is_moving =
-        !peer_is_steady(transfers->self) || transfers->holdings.provisional.count > 0;
     return (struct basis){
         .ring_version = henge_ring_version(transfers->rings.of[HENGE_RING_CURRENT]),
         .next_fingerprint = henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT]),
         .absences = transfers->roster.absences,
-        .needs_next_ring = transfers->disk.id != 0 && is_moving};
+        .needs_next_ring = may_use_quorums(transfers) && depends_on_next_ring(transfers)};
 }
 
 static size_t set_bytes(uint32_t count) {

@@ -51,9 +51,14 @@ static void add_holders(const struct henge_transfers *transfers, const struct st
 
 /* Shortens the range to where one answer applies. */
 static void answer(const struct henge_transfers *transfers, const struct store_peer *asker,
-                   struct store_entry *entry) {
+                   const struct store_header *question, struct store_entry *entry) {
     if (!disk_is_admitted(&transfers->disk)) {
         entry->flags = 0; /* it is discarding its data */
+        return;
+    }
+    /* Releases before 0.9.0 send something else in that field. */
+    if (!asker->is_before_0_9 && !has_placement(transfers, question->ask.placement)) {
+        entry->flags = ANSWER_EARLY;
         return;
     }
     entry->flags = ranges_cut(&transfers->holdings.stored, &entry->range) ? ANSWER_STORED : 0;
@@ -125,7 +130,7 @@ static void take_entry(struct message *reply, struct store_peer *peer,
     } else if (header->kind == STORE_RECEIPT && header->receipt.serial == peer->serial) {
         debts_take_receipt(transfers, peer, entry->range);
     } else if (header->kind == STORE_ASK && !disk_is_in_doubt(&transfers->disk)) {
-        answer(transfers, peer, entry);
+        answer(transfers, peer, header, entry);
         message_add(reply, entry);
     } else if (header->kind == STORE_ANSWER) {
         source_answered(&peer->source);
@@ -193,6 +198,10 @@ void exchange_receive(struct henge_transfers *transfers, const struct store_note
         successors_receive(transfers, peer, &header, &reader);
         return;
     }
+    if (header.kind == STORE_READY || header.kind == STORE_CONSENT) {
+        activation_receive(transfers, peer, &header);
+        return;
+    }
     if (header.kind >= STORE_CHECK) {
         take_disk_message(transfers, peer, &header, &reader);
         return;
@@ -253,6 +262,7 @@ static void ask_silent(struct henge_transfers *transfers) {
         if (peer->source.asked_ns != 0 && transfers->now_ns - peer->source.asked_ns >= MISSING_NS &&
             peer_is_paired(peer)) {
             message_start(&message, transfers, peer, STORE_ASK);
+            message.header.ask.placement = 0;
             message.header.ask.round = transfers->clock;
             message_add_range(&message, (struct range){0, 0});
             message_flush(&message);

@@ -66,6 +66,10 @@ struct store_peer {
     struct ranges unasked;   /* a question about these is due */
     struct ranges confirmed; /* its answers in this round */
 
+    /* activation.c */
+    uint64_t consent_round; /* the last in which it has consented to this member's activation */
+    bool may_be_active;     /* it is JOINING, and has this store's consent; ownership.c clears it */
+
     uint64_t given_up_for; /* takeover.c: the generation whose previous disk is given up, or 0 */
 
     /* These fields are used with has_quorum_writes. */

@@ -1,7 +1,7 @@
 /* services/transfers/progress.c - henge_transfers_poll: processes what has changed, announces this
  * store's progress, and decides when the member may become ACTIVE, leave, or delete.
  *
- *     a JOINING member   becomes ACTIVE when all joining members have their ranges
+ *     a JOINING member   becomes ACTIVE when all joining members have their ranges (activation.c)
  *     a DRAINING member  may leave when the owners have taken over all its ranges (successors.c)
  *     an ACTIVE member   deletes a range that it does not own keep_ms after they have fetched it
  *
@@ -234,6 +234,7 @@ static uint64_t next_time(const struct henge_transfers *transfers, bool is_soon)
                               transfers->rings.fingerprint_ns + own_marker_delay_ns(transfers),
                               transfers->release.clear_ns + CLEAR_SPREADS_NS,
                               transfers->inquiries.retry_ns,
+                              transfers->activation.ask_ns,
                               transfers->tidiness.next_ns,
                               own_marker_digest_ns(transfers),
                               transfers->release.calm_ns == TIME_NEVER
@@ -280,6 +281,7 @@ static uint64_t disks_step(struct henge_transfers *transfers) {
 
 static uint64_t step(struct henge_transfers *transfers, bool is_soon) {
     struct outlook outlook;
+    ownership_update_moving(transfers);
     takeover_step(transfers);
     const uint64_t disk_ns = transfers->disk.id != 0 ? disks_step(transfers) : TIME_NEVER;
     /* The other members rely on the marker, so it must not get ahead of the file. */

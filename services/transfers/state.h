@@ -76,6 +76,12 @@ struct successors {
     bool has_handed_off;    /* and the answers too */
 };
 
+/* activation.c: a joiner's request for consent. */
+struct activation {
+    uint64_t placement; /* of struct rings; 0: it is not ready to ask */
+    uint64_t round, round_ns, ask_ns;
+};
+
 /* roster.c */
 struct roster {
     uint64_t scans; /* counts the full ones */
@@ -209,6 +215,8 @@ struct rings {
     uint32_t number;         /* of the last pair that the link has lent */
     uint64_t changed_ns;     /* when a range last changed owners */
     uint64_t fingerprint_ns; /* when the fingerprint of the next ring last changed */
+    uint64_t placement;      /* a hash of all members' ranges in the next ring; never 0 */
+    bool is_moving; /* a join or a drain affects its ranges, or it has yet to refill after one */
 };
 
 /* tidiness.c */
@@ -328,6 +336,7 @@ struct henge_transfers {
 
     struct successors successors;
     struct debts debts;
+    struct activation activation;
     struct last_scan last_scan;
     struct roster roster;
     struct creation creation;

@@ -78,7 +78,7 @@ struct disk_record store_testimony_record(const struct store_header *header,
 
 static bool is_known_kind(uint8_t kind) {
     return (kind >= STORE_OFFER && kind <= STORE_OUT) ||
-           (kind >= STORE_CHECK && kind <= STORE_CONFIRMED);
+           (kind >= STORE_CHECK && kind <= STORE_CONSENT);
 }
 
 bool store_message_check(struct bytes_reader *reader, struct store_header *header_out) {

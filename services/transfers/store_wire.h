@@ -39,10 +39,12 @@
  *                higher one replies with that, and with the same entry.
  *    14 GIVE_UP  An operator has given up the disk that this one replaces (takeover.c).
  *
- * Releases before 0.9.0 drop these two (successors.c):
+ * Releases before 0.9.0 drop the remaining kinds (successors.c and activation.c):
  *
  *    15 CONFIRM  Which of these ranges do you have completely, and own in the next ring?
- *    16 CONFIRMED  The reply, unless there are none. */
+ *    16 CONFIRMED  The reply, unless there are none.
+ *    17 READY    May I become ACTIVE? The entry is unused.
+ *    18 CONSENT  The reply, if it is yes. */
 #ifndef SERVICES_TRANSFERS_STORE_WIRE_H
 #define SERVICES_TRANSFERS_STORE_WIRE_H
 
@@ -64,7 +66,9 @@ enum store_message_kind {
     STORE_COUNTER,
     STORE_GIVE_UP,
     STORE_CONFIRM,
-    STORE_CONFIRMED
+    STORE_CONFIRMED,
+    STORE_READY,
+    STORE_CONSENT
 };
 
 /* What a witness has on record under a name. */
@@ -102,9 +106,9 @@ struct store_header {
             uint64_t serial; /* the holder's, for this owner */
         } offer, receipt;
         struct {
-            uint64_t unused;
+            uint64_t placement; /* unless it is 0, only a store with this next ring may answer */
             uint64_t round;
-        } ask, confirm;
+        } ask, confirm, consent;
         struct {
             uint64_t serial; /* as in an offer */
             uint64_t round;

@@ -35,6 +35,7 @@
  *     outgoing.c       builds datagrams
  *     successors.c     which ranges their owners have taken over
  *     debts.c          what each owner has yet to fetch from this member
+ *     activation.c     when a joiner that has its ranges may become ACTIVE
  *     witness.c        what has become of the other members' disks
  *     disk_counter.c   detects a disk that has gone back in time
  *     database.c       ties the store's files to the engine's database
@@ -126,6 +127,15 @@ static inline bool may_be_pending(const struct henge_transfers *transfers,
            peer->is_in_ring[HENGE_RING_NEXT] && !peer_is_steady(peer);
 }
 
+/* Returns whether joins and drains must keep quorum reads right, even if they overlap. An engine
+ * may use quorums without declaring them, but with up to two replicas a quorum is all owners. */
+bool may_use_quorums(const struct henge_transfers *transfers);
+/* Members see overlapping changes in different orders. One that takes part in a change therefore
+ * accepts answers only from those with the same next ring (tests/model/overlap.pml). These return
+ * what its questions carry, and whether this store may answer such a question. */
+uint64_t required_placement(const struct henge_transfers *transfers);
+bool has_placement(const struct henge_transfers *transfers, uint64_t required);
+
 /* A fill does without such a member if enough current owners have had the range. Otherwise the
  * brief rings of a cold start would make the disks that refill wait for each other. */
 static inline bool is_lost_former_owner(const struct owner_peers *owners,
@@ -158,8 +168,8 @@ uint64_t successors_step(struct henge_transfers *transfers);
 bool successors_take_deletion(struct henge_transfers *transfers, struct range *range_out);
 void successors_deinit(struct henge_transfers *transfers);
 
-/* debts.c. The context of the two visitors is the new pair of rings. */
-piece_visitor owe_new_owners, owe_all_owners;
+/* debts.c. The context of these visitors is the new pair of rings. */
+piece_visitor owe_new_owners, owe_all_owners, owe_joiners;
 void debts_owe_all(struct henge_transfers *transfers, struct store_peer *peer);
 /* The same for all peers, at a pace that a large cluster can bear. */
 void debts_owe_everyone(struct henge_transfers *transfers);
@@ -177,6 +187,12 @@ void debts_take_receipt(struct henge_transfers *transfers, struct store_peer *pe
 /* Drops the debts to the peer without a receipt, because they have become meaningless. */
 void debts_cancel(struct henge_transfers *transfers, struct store_peer *peer);
 void debts_deinit(struct henge_transfers *transfers);
+
+/* activation.c */
+void activation_receive(struct henge_transfers *transfers, struct store_peer *peer,
+                        const struct store_header *header);
+/* Returns whether the member may become ACTIVE. `is_ready`: it is JOINING, and has its data. */
+bool activation_step(struct henge_transfers *transfers, bool is_ready);
 
 /* witness.c */
 /* Records that the peer has lost or gained a range of the current ring. */
@@ -410,6 +426,14 @@ bool ownership_restore(struct henge_transfers *transfers, struct henge_ring *cur
 /* Takes a pair of rings from the link. After a failure, call it again with the same pair. */
 bool ownership_take(struct henge_transfers *transfers, const struct store_rings *rings,
                     bool is_new);
+
+/* Call this in each poll. */
+void ownership_update_moving(struct henge_transfers *transfers);
+
+/* Returns whether other next owners would make some of its complete ranges incomplete. */
+static inline bool depends_on_next_ring(const struct henge_transfers *transfers) {
+    return !peer_is_steady(transfers->self) || transfers->holdings.provisional.count > 0;
+}
 
 /* Returns whether a poll has taken a pair of rings. */
 static inline bool ownership_has_begun(const struct henge_transfers *transfers) {
