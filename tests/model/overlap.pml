@@ -16,12 +16,11 @@
 #define SOURCE_RINGS_IGNORED 1
 #define PENDING_RANGE_KEPT 2
 #define PROVISIONAL_RANGE_KEPT 3
-#define ONE_SOURCE_SUFFICES 4
-#define SUCCESSOR_RINGS_IGNORED 5
-#define JOINS_WITHOUT_CONSENT 6
-#define DISPLACED_RANGE_KEPT 7
-#define CONSENT_DESPITE_DEBT 8
-#define JOINER_OUT_OF_TOUCH 9
+#define SUCCESSOR_RINGS_IGNORED 4
+#define JOINS_WITHOUT_CONSENT 5
+#define DISPLACED_RANGE_KEPT 6
+#define CONSENT_DESPITE_DEBT 7
+#define JOINER_OUT_OF_TOUCH 8
 
 #define MEMBERS 5
 #include "rings.pml"
@@ -37,7 +36,7 @@
 
 byte mutant;
 byte drains, cancellations; /* how many more the operator may begin */
-byte leavers;               /* the members that may drain */
+byte joiners, leavers;      /* the members that may do so */
 
 byte complete, provisional;
 byte answers[MEMBERS];  /* the owners that have answered its inquiry under these rings */
@@ -78,9 +77,10 @@ inline set_state(member, in_current, in_next) {
 #define DISPLACED (OWNERS(current[self]) & ~OWNERS(next[self]))
 #define IS_READY (IS_JOINING(self) && HAS(complete | ~OWNERS(next[self]), self))
 
+/* The assumption, for the first member as the joiner. */
 #define HAS_ADMITTED_FIRST(member) HAS(admitted[member], 0)
-#define MAY_CANCEL \
-    (!HAS(next[0], self) || EACH(HAS_ADMITTED_FIRST) == 0 || mutant == JOINER_OUT_OF_TOUCH)
+#define HAS_CONSENT (HAS(joiners & current[0], 0) || EACH(HAS_ADMITTED_FIRST) != 0)
+#define MAY_CANCEL (!HAS_CONSENT || !HAS(next[0], self) || mutant == JOINER_OUT_OF_TOUCH)
 
 inline leave() {
     has_write = (has_write | (HAS(offers_write, self) -> OWNERS(next[self]) : 0)) & ~BIT(self);
@@ -101,7 +101,8 @@ proctype member(byte self) {
 end:
     do
     :: d_step { HAS(absent, self) -> absent = absent & ~BIT(self); set_state(self, 0, 1) }
-    :: d_step { IS_READY && ((DISPLACED & ~consents[self]) == 0 || mutant == JOINS_WITHOUT_CONSENT) ->
+    :: d_step { IS_READY &&
+                ((DISPLACED & ~consents[self]) == 0 || mutant == JOINS_WITHOUT_CONSENT) ->
         set_state(self, 1, 1); consents[self] = 0 }
     :: d_step { drains > 0 && HAS(leavers & current[self] & next[self], self) ->
         drains--; set_state(self, 1, 0) }
@@ -134,10 +135,10 @@ end:
     do
     :: d_step { IS_OUTDATED -> set_state(peer, HAS(current[peer], peer), HAS(next[peer], peer)) }
     :: d_step { IS_FILLING && HAS(OTHER_OWNERS & ~answers[self], peer) &&
-                HAS(OWNERS_AT(peer), self) && (HAS_SAME_NEXT(peer) || mutant == SOURCE_RINGS_IGNORED) ->
+                HAS(OWNERS_AT(peer), self) &&
+                (HAS_SAME_NEXT(peer) || mutant == SOURCE_RINGS_IGNORED) ->
         answers[self] = answers[self] | BIT(peer) }
-    :: d_step { IS_FILLING && (OTHER_OWNERS & ~(answers[self] | gone)) == 0 &&
-                (HAS_TWO(SOURCES) || mutant == ONE_SOURCE_SUFFICES && SOURCES != 0) ->
+    :: d_step { IS_FILLING && (OTHER_OWNERS & ~(answers[self] | gone)) == 0 && HAS_TWO(SOURCES) ->
         has_write = has_write | ((has_write & SOURCES) != 0) << self;
         complete = complete | BIT(self);
         answers[self] = 0 }
@@ -158,6 +159,7 @@ init {
             now.drains = atoi(getenv("DRAINS"));
             now.cancellations = atoi(getenv("CANCELLATIONS"));
         };
+        joiners = absent;
         complete = OWNERS(ALL & ~absent);
         start_members(one, two)
     }
