@@ -6,8 +6,9 @@
  * request needs two current owners that are complete and two next owners, all with the same rings.
  * The model checks that no such read misses the write once it has been acknowledged.
  *
- * It assumes that a joiner with consent hears of a drain before that is cancelled. To miss a write,
- * it would have to be out of touch while the displaced owner fetches the range again.
+ * One case is excluded, and OUTRUN_DRAIN_CANCELLED shows that it fails: a drain begins just as a
+ * joiner gets consent, the displaced owner fetches the range again before the two have heard of
+ * each other's change, and the drain is cancelled.
  *
  * It leaves out the handoffs of displaced owners, and a joiner's wait for the other joiners, so
  * safety rests on neither. check_overlap passes the parameters in the environment. */
@@ -20,7 +21,7 @@
 #define JOINS_WITHOUT_CONSENT 5
 #define DISPLACED_RANGE_KEPT 6
 #define CONSENT_DESPITE_DEBT 7
-#define JOINER_OUT_OF_TOUCH 8
+#define OUTRUN_DRAIN_CANCELLED 8
 
 #define MEMBERS 5
 #include "rings.pml"
@@ -36,13 +37,14 @@
 
 byte mutant;
 byte drains, cancellations; /* how many more the operator may begin */
-byte joiners, leavers;      /* the members that may do so */
+byte leavers;               /* the members that may drain */
 
 byte complete, provisional;
 byte answers[MEMBERS];  /* the owners that have answered its inquiry under these rings */
 byte consents[MEMBERS]; /* those that have consented to its becoming ACTIVE, under this next ring */
 byte admitted[MEMBERS]; /* the joiners that have its consent */
 
+bool is_outrun, is_cancelled; /* both: the excluded case, with the first member as the joiner */
 bool is_written;
 byte has_write;
 byte offers_write; /* they had it when the next owners last changed, so their handoffs include it */
@@ -77,11 +79,6 @@ inline set_state(member, in_current, in_next) {
 #define DISPLACED (OWNERS(current[self]) & ~OWNERS(next[self]))
 #define IS_READY (IS_JOINING(self) && HAS(complete | ~OWNERS(next[self]), self))
 
-/* The assumption, for the first member as the joiner. */
-#define HAS_ADMITTED_FIRST(member) HAS(admitted[member], 0)
-#define HAS_CONSENT (HAS(joiners & current[0], 0) || EACH(HAS_ADMITTED_FIRST) != 0)
-#define MAY_CANCEL (!HAS_CONSENT || !HAS(next[0], self) || mutant == JOINER_OUT_OF_TOUCH)
-
 inline leave() {
     has_write = (has_write | (HAS(offers_write, self) -> OWNERS(next[self]) : 0)) & ~BIT(self);
     set_state(self, 0, 0);
@@ -106,10 +103,11 @@ end:
         set_state(self, 1, 1); consents[self] = 0 }
     :: d_step { drains > 0 && HAS(leavers & current[self] & next[self], self) ->
         drains--; set_state(self, 1, 0) }
-    :: d_step { cancellations > 0 && IS_DRAINING(self) && MAY_CANCEL ->
-        cancellations--; set_state(self, 1, 1) }
+    :: d_step { cancellations > 0 && IS_DRAINING(self) ->
+        cancellations--; is_cancelled = true; set_state(self, 1, 1) }
     :: d_step { IS_DRAINING(self) && (OWNERS(next[self]) & ~EACH(KEEPS)) == 0 -> leave() }
-    :: d_step { is_written && IS_QUORUM(EACH(HAS_SAME_RINGS) & ~has_write) -> assert(false) }
+    :: d_step { is_written && IS_QUORUM(EACH(HAS_SAME_RINGS) & ~has_write) ->
+        assert(is_outrun && is_cancelled && mutant != OUTRUN_DRAIN_CANCELLED) }
     :: atomic { !is_written && IS_QUORUM(EACH(HAS_SAME_RINGS)) ->
         has_write = EACH(HAS_SAME_RINGS) & OWNERS_AT(self);
         is_written = true;
@@ -141,6 +139,8 @@ end:
     :: d_step { IS_FILLING && (OTHER_OWNERS & ~(answers[self] | gone)) == 0 && HAS_TWO(SOURCES) ->
         has_write = has_write | ((has_write & SOURCES) != 0) << self;
         complete = complete | BIT(self);
+        is_outrun = is_outrun ||
+            HAS(admitted[self], 0) && (HAS(consents[0], self) || HAS(current[0], 0));
         answers[self] = 0 }
     :: d_step { IS_READY && HAS(DISPLACED & ~consents[self], peer) && HAS_SAME_NEXT(peer) ->
         has_write = has_write | (HAS(offers_write, peer) && mutant != CONSENT_DESPITE_DEBT) << self;
@@ -159,7 +159,6 @@ init {
             now.drains = atoi(getenv("DRAINS"));
             now.cancellations = atoi(getenv("CANCELLATIONS"));
         };
-        joiners = absent;
         complete = OWNERS(ALL & ~absent);
         start_members(one, two)
     }
