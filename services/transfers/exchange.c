@@ -5,6 +5,7 @@
  * be dropped, including when memory runs out. */
 #include "base/hash.h"
 #include "services/transfers/outgoing.h"
+#include "services/transfers/promises.h"
 
 #define OFFERS_FORGOTTEN_NS (30 * NS_PER_S)
 #define MISSING_NS (1 * NS_PER_S)
@@ -92,11 +93,21 @@ static void answer(const struct henge_transfers *transfers, const struct store_p
     }
 }
 
+/* The other owners must stop dropping tombstones before a further member copies the range. */
+static bool admits_reader(struct henge_transfers *transfers, struct store_peer *peer,
+                          struct range range) {
+    return keepers_add_reader(transfers, peer, range) &&
+           promises_allow_reader(transfers, peer, range);
+}
+
 /* A missing range is left to its inquiry, which can often serve the offer with the same fetch. */
 static void take_offer(struct henge_transfers *transfers, struct store_peer *peer,
                        struct range range) {
     struct memory *memory = &transfers->memory;
     struct ranges parts = {0};
+    if (!keepers_add_reader(transfers, peer, range)) {
+        return;
+    }
     /* If this member has the range complete, it need not remember the holder, which will offer it
      * again. */
     if (ranges_add_part(&parts, memory, range, &transfers->holdings.owned) &&
@@ -131,6 +142,9 @@ static void take_entry(struct message *reply, struct store_peer *peer,
         debts_take_receipt(transfers, peer, entry->range);
     } else if (header->kind == STORE_ASK && !disk_is_in_doubt(&transfers->disk)) {
         answer(transfers, peer, header, entry);
+        if ((entry->flags & ANSWER_STORED) != 0 && !admits_reader(transfers, peer, entry->range)) {
+            entry->flags = ANSWER_EARLY;
+        }
         message_add(reply, entry);
     } else if (header->kind == STORE_ANSWER) {
         source_answered(&peer->source);
@@ -151,6 +165,10 @@ static void take_disk_message(struct henge_transfers *transfers, struct store_pe
                               const struct store_header *header, struct bytes_reader *reader) {
     struct store_entry entry;
     if ((transfers->disk.id == 0 && header->kind != STORE_GIVE_UP) || header->count == 0) {
+        return;
+    }
+    if (header->kind >= STORE_QUERY) {
+        promises_receive(transfers, peer, header, reader);
         return;
     }
     if (header->kind == STORE_TESTIMONY) {
@@ -245,7 +263,7 @@ static void send_offer(struct henge_transfers *transfers, struct store_peer *pee
     message.header.offer.serial = peer->serial;
     for (uint32_t i = 0; i < count; i++) {
         struct range range = peer->debt.all[(first + i) % peer->debt.count];
-        if (may_offer(transfers, &range)) {
+        if (may_offer(transfers, &range) && promises_allow_reader(transfers, peer, range)) {
             message_add_range(&message, range);
         }
     }

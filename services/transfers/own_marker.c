@@ -88,7 +88,6 @@ enum henge_status own_marker_begin(struct henge_transfers *transfers) {
                             .is_established = transfers->creation.is_established,
                             .replicas = (uint8_t)transfers->replicas};
     (void)mark_disk(transfers, &marker);
-    tidiness_begin(transfers, &marker);
     transfers->announced.awaits_data = transfers->env->config->ring_await_data != 0;
     return announce(transfers, &marker, 0);
 }
@@ -223,12 +222,10 @@ bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook)
     report_shortfall(transfers, shortfall);
     bool has_advertised = false;
     const bool has_new_majority = mark_majority(transfers, &marker);
-    const bool has_new_tidiness =
-        marker.disk != 0 && tidiness_mark(transfers, &marker, own_marker_delay_ns(transfers));
     if (mark_shortfall(transfers, shortfall, &marker) || has_new_majority || has_new_disk ||
-        has_new_tidiness || marker.digest != self->marker.digest ||
-        marker.is_clear != self->marker.is_clear || marker.origin != self->marker.origin ||
-        is_establishment_due(transfers) || arrived != transfers->announced.arrived ||
+        marker.digest != self->marker.digest || marker.is_clear != self->marker.is_clear ||
+        marker.origin != self->marker.origin || is_establishment_due(transfers) ||
+        arrived != transfers->announced.arrived ||
         transfers->announced.has_tally != (transfers->saving.tally >= 0)) {
         has_advertised =
             !is_entering_store(transfers) && announce(transfers, &marker, arrived) == HENGE_OK;

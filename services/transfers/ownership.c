@@ -6,7 +6,7 @@
  * second cannot fail. */
 #include "base/hash.h"
 #include "base/range_digest.h"
-#include "services/transfers/transfers_internal.h"
+#include "services/transfers/promises.h"
 
 struct change {
     const struct store_rings *rings;
@@ -37,6 +37,7 @@ static bool note_move(struct henge_transfers *transfers, struct change *change,
         }
         struct store_peer *peer = old_peers[move->old_slots[i]];
         peer->digest_change[which] -= digest;
+        has_memory &= keepers_note_loss(transfers, peer, range);
         has_memory &= which == HENGE_RING_NEXT || witness_move(transfers, peer, range, true);
         if (which == HENGE_RING_CURRENT && !peer->is_in_ring[HENGE_RING_NEXT]) {
             has_memory &= ranges_add(&change->drained, memory, range);

@@ -6,7 +6,7 @@
  *     an ACTIVE member   deletes a range that it does not own keep_ms after they have fetched it
  *
  * Neither of the last two happens if the next ring cannot spare the member (departure.c). */
-#include "services/transfers/transfers_internal.h"
+#include "services/transfers/promises.h"
 
 /* An event can come before the view that shows the change. */
 #define RECHECK_SOON_NS (20 * NS_PER_MS)
@@ -128,7 +128,7 @@ static enum henge_status apply_input(struct henge_transfers *transfers, struct s
     transfers->progress.doubts = input->doubts;
     transfers->progress.gaps = input->gaps;
     react(transfers);
-    has_memory = has_memory && debts_step(transfers);
+    has_memory = has_memory && debts_step(transfers) && keepers_follow_rings(transfers);
     transfers->progress.may_fetch =
         has_memory && may_fetch(transfers); /* the answers depend on it */
     for (const struct store_note *note = input->datagrams.first; has_memory && note != NULL;
@@ -235,7 +235,7 @@ static uint64_t next_time(const struct henge_transfers *transfers, bool is_soon)
                               transfers->release.clear_ns + CLEAR_SPREADS_NS,
                               transfers->inquiries.retry_ns,
                               transfers->activation.ask_ns,
-                              transfers->tidiness.next_ns,
+                              transfers->settling.advance_ns,
                               own_marker_digest_ns(transfers),
                               transfers->release.calm_ns == TIME_NEVER
                                   ? TIME_NEVER

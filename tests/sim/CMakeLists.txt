@@ -101,3 +101,11 @@ foreach(name overlapping-changes too-many-depart cancelled-drain grown-minority)
     henge_sim_test(sim_undeclared_quorum_${name} TIER ci SANITIZED long
         PROGRAM henge_sim ARGUMENTS --history --store --quorum none --scenario ${name} --seeds 5)
 endforeach()
+
+# The collection of tombstones.
+henge_seeds(seeds 10)
+henge_sim_test(tombstone_delays TIER ci SANITIZED long
+    SOURCES tombstones/delays.c tombstones/store.c LINK fleet transfers ARGUMENTS ${seeds})
+henge_sim_test(tombstone_churn TIER ci SANITIZED long
+    SOURCES tombstones/churn.c tombstones/store.c LINK fleet transfers ARGUMENTS 40 5)
+henge_sim_test(tombstone_churn_large TIER long PROGRAM tombstone_churn ARGUMENTS 300 4)
