@@ -20,8 +20,7 @@
 #define INCOMPLETE_OWNER_ANSWERS 3
 #define LEAVING_OWNER_ANSWERS 4
 #define OLD_ANSWERS_COUNT 5
-#define NEW_DISK_NOT_OWED 6
-#define ONE_ANSWER_SUFFICES 7
+#define ONE_ANSWER_SUFFICES 6
 
 #define MEMBERS 4
 #include "rings.pml"
@@ -149,8 +148,7 @@ end:
     :: d_step { IS_OUTDATED -> set_state(peer, HAS(current[peer], peer), HAS(next[peer], peer)) }
     :: d_step { HAS(old_disks[self], peer) ->
         old_disks[self] = old_disks[self] & ~BIT(peer);
-        debts[self] = debts[self] |
-            (HAS(stored, self) && mutant != NEW_DISK_NOT_OWED -> OWNERS_AT(self) & BIT(peer) : 0);
+        debts[self] = debts[self] | (HAS(stored, self) -> OWNERS_AT(self) & BIT(peer) : 0);
         end_round(self) }
     :: d_step { HAS(debts[peer] & OWNERS_AT(self), self) && ARE_PAIRED(self, peer) ->
         copy_from(peer); debts[peer] = debts[peer] & ~BIT(self) }
