@@ -93,7 +93,7 @@ struct henge_transfers_options {
     uint32_t settle_ms;
     /* 1..86400000 (60000). How long a range stays stored after its owners have fetched it. Raise it
      * if ranges often move back after a longer time, so that there is little to copy then. With
-     * has_quorum_writes, it also delays henge_transfers_view_is_settled. */
+     * has_quorum_writes, a value below 15000 on any member makes restarts cost more gossip. */
     uint32_t keep_ms;
     const char *role; /* only members of this role store data: one of ring.roles. NULL: all do */
     /* The store holds no keys at this moment, so it needs no data_dir. Otherwise, unless data_dir
@@ -309,10 +309,9 @@ HENGE_PUBLIC bool henge_transfers_view_has(const struct henge_transfers *transfe
 
 /* Returns whether no old version of a key in (after, until] can come back: this member and all
  * other owners are up and complete, none has a fetch in flight, no other disk that may be read
- * again has data there, and all that has been so for keep_ms. It rests on the owners' own answers,
- * so slow gossip can only delay it. Time during which the process was paused, or did not poll for
- * several seconds, starts that wait again. The answer is false for a view that no poll has seen
- * yet, and always without has_quorum_writes.
+ * again has data there, and all that has been so for keep_ms. Time during which the process was
+ * paused, or did not poll for several seconds, starts that wait again. The answer is false for a
+ * view that no poll has seen yet, and always without has_quorum_writes.
  *
  * To drop a tombstone, first confirm that every owner stores it durably, and then call this. If it
  * returns true, all owners may drop it. Call it as you would henge_transfers_view_has. Any thread,
@@ -344,8 +343,7 @@ HENGE_PUBLIC bool henge_transfers_sees_majority(const struct henge_transfers *tr
 
 /* Returns how many members of the next ring are waited for, and writes the slots of the first
  * `room` of them. A member is waited for while it is down, lacks some of its ranges, or has yet to
- * fetch from this member. A JOINING member waits only for itself and others that are JOINING, and a
- * DRAINING one only for the owners of the ranges that it stores.
+ * fetch from this member. A JOINING member waits only for itself and others that are JOINING.
  *
  * If it returns 0 on every ACTIVE member, every key has all its replicas. After a minute of
  * waiting, the log names the members. O(members). [wait-free] */

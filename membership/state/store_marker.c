@@ -20,11 +20,12 @@ enum {
     MISSING,
     DISK,
     STATE,
+    EXTENT,
     FIELDS
 };
-enum { STATE_STANDING = 7, STATE_COVERED = 1 << 3, STATE_RESTORED = 1 << 16 };
+enum { STATE_STANDING = 7, STATE_COVERED = 1 << 3, STATE_TIDY = 1 << 4, STATE_RESTORED = 1 << 16 };
 enum { STATE_NEWCOMER = 1 << 17, STATE_AWAITS_DISK = 1 << 18 };
-enum { STATE_CHECKS_SHIFT = 8 };
+enum { STATE_HASTE_SHIFT = 5, STATE_CHECKS_SHIFT = 8 };
 
 /* A code is a small floating-point number. 1 stands for 0, and 255 for 7/8 and more. */
 enum { SHARE_NONE = 1, SHARE_STEPS = 4 /* per power of two */ };
@@ -59,13 +60,19 @@ void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]
                               marker->is_clear, marker->replicas, marker->percent);
     if (marker->disk != 0 || marker->is_newcomer) {
         const unsigned state = marker->standing | (marker->is_covered ? STATE_COVERED : 0U) |
+                               (marker->is_tidy ? STATE_TIDY : 0U) |
                                (marker->is_restored ? STATE_RESTORED : 0U) |
                                (marker->is_newcomer ? STATE_NEWCOMER : 0U) |
                                (marker->awaits_disk ? STATE_AWAITS_DISK : 0U) |
+                               (unsigned)marker->haste << STATE_HASTE_SHIFT |
                                (unsigned)marker->checks << STATE_CHECKS_SHIFT;
         (void)snprintf(text_out + used, STORE_MARKER_BYTES - (size_t)used,
                        " %" PRIx32 " %x %" PRIx64 " %x", marker->blocker, marker->missing,
                        marker->disk, state);
+        if (marker->extent != 0) {
+            const size_t end = strlen(text_out);
+            (void)snprintf(text_out + end, STORE_MARKER_BYTES - end, " %" PRIx32, marker->extent);
+        }
     } else if (marker->missing != 0) {
         (void)snprintf(text_out + used, STORE_MARKER_BYTES - (size_t)used, " %" PRIx32 " %x",
                        marker->blocker, marker->missing);
@@ -120,7 +127,10 @@ bool marker_read(const char *text, struct marker *marker_out) {
         marker_out->disk = fields[DISK];
         marker_out->standing = (enum standing)(fields[STATE] & STATE_STANDING);
         marker_out->is_covered = (fields[STATE] & STATE_COVERED) != 0;
+        marker_out->is_tidy = (fields[STATE] & STATE_TIDY) != 0;
         marker_out->is_restored = (fields[STATE] & STATE_RESTORED) != 0;
+        marker_out->haste = (uint8_t)(fields[STATE] >> STATE_HASTE_SHIFT & MARKER_HASTE_MAX);
+        marker_out->extent = (uint32_t)fields[EXTENT];
         marker_out->checks = (uint8_t)(fields[STATE] >> STATE_CHECKS_SHIFT);
     }
     return count > CLEAR && marker_out->instance != 0;

@@ -2,17 +2,14 @@
  * introduces itself and reports its progress. Any thread.
  *
  *     henge.store.NN = ROLE NAME INSTANCE DIGEST CLEAR
- *                      [REPLICAS PERCENT [BLOCKER [MISSING [DISK STATE]]]]
+ *                      [REPLICAS PERCENT [BLOCKER [MISSING [DISK STATE [EXTENT]]]]]
  *                      [/ORIGIN[*] [UNAVAILABLE]]
  *
  * The fields are hexadecimal numbers, and struct marker describes them. STATE has `standing` in
- * bits 0 to 2, `is_covered` in bit 3, `checks` in bits 8 to 15, `is_restored` in bit 16,
- * `is_newcomer` in bit 17, and `awaits_disk` in bit 18. If DISK is 0, it has only the last two. A
- * marker without ORIGIN, as in an old saved list of owners, has ORIGIN_UNNAMED. The asterisk
- * stands for `is_established`.
- *
- * Release 0.8.0 drops tombstones only if every marker has bit 4, or a further field after STATE.
- * Neither may be used, so that its members drop none in a mixed cluster.
+ * bits 0 to 2, `is_covered` in bit 3, `is_tidy` in bit 4, `haste` in bits 5 to 7, `checks` in bits
+ * 8 to 15, `is_restored` in bit 16, `is_newcomer` in bit 17, and `awaits_disk` in bit 18. If DISK
+ * is 0, it has only the last two. A marker without ORIGIN, as in an old saved list of owners, has
+ * ORIGIN_UNNAMED. The asterisk stands for `is_established`.
  *
  * Markers pace joins, drains and restarts. They are never evidence for a DELETE, because a digest
  * recurs when a ring changes back. */
@@ -29,7 +26,8 @@ enum {
     STORE_MARKER_KEY_BYTES = 15,
     STORE_MARKER_BYTES = 108,
     STORE_ARRIVED_BYTES = 17,
-    MARKER_NO_MAJORITY = UINT8_MAX /* see `missing` */
+    MARKER_NO_MAJORITY = UINT8_MAX, /* see `missing` */
+    MARKER_HASTE_MAX = 7
 };
 
 /* Values of `origin` (services/transfers/origin.h). */
@@ -75,7 +73,10 @@ struct marker {
     uint64_t disk; /* 0: it does not have has_quorum_writes, nor the next fields */
     enum standing standing;
     bool is_covered, is_restored;
-    uint8_t checks; /* changes whenever it becomes TRUSTED */
+    bool is_tidy;    /* see services/transfers/tidiness.c */
+    uint32_t extent; /* unless it is tidy: see marker_extent */
+    uint8_t haste;   /* how often the default keep_ms must be halved not to exceed its own */
+    uint8_t checks;  /* changes whenever it becomes TRUSTED */
 };
 
 /* The stores of one member, in the order of their keys. */
@@ -92,6 +93,14 @@ static inline uint32_t store_id_of(const char *text, const char *default_text) {
 /* The digest of a set of ranges, given the sum of their terms (base/range_digest.h). Never 0. */
 static inline uint32_t marker_digest_of(uint64_t sum) {
     return (uint32_t)sum | 1;
+}
+
+/* Returns the digest of the ranges in which the store has keys, or 0 if old keys may come back
+ * anywhere. */
+static inline uint32_t marker_extent(const struct marker *marker) {
+    return !marker->is_tidy   ? marker->extent
+           : marker->is_clear ? marker_digest_of(0)
+                              : marker->digest;
 }
 
 /* Returns whether a store with has_quorum_writes runs on an empty disk, which has yet to take over

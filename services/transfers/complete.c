@@ -5,12 +5,12 @@
  * critical section, so the gossip thread frees the old copy after a grace period (base/epoch.h).
  *
  * An engine whose disk hangs stops polling, but its workers still ask. So an answer stands only
- * while the node has raised no alarm (store_link_types.h) that a poll has yet to act on. Only the
- * settled ranges expire by themselves, because a slow disk must not stop reads. */
+ * while the node has raised no alarm (store_link_types.h) that a poll has yet to act on. No answer
+ * expires by itself, because a slow disk in a healthy cluster must not stop reads. */
 #include "base/assert.h"
 #include "base/epoch.h"
 #include "core/node/views/view.h"
-#include "services/transfers/promises.h"
+#include "services/transfers/transfers_internal.h"
 #include <string.h>
 
 /* Copying the set after each of many arrivals would take quadratic time. */
@@ -25,11 +25,13 @@ struct complete_set {
 };
 
 static struct basis basis_of(const struct henge_transfers *transfers) {
+    const bool is_moving =
+        !peer_is_steady(transfers->self) || transfers->holdings.provisional.count > 0;
     return (struct basis){
         .ring_version = henge_ring_version(transfers->rings.of[HENGE_RING_CURRENT]),
         .next_fingerprint = henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT]),
         .absences = transfers->roster.absences,
-        .needs_next_ring = may_use_quorums(transfers) && depends_on_next_ring(transfers)};
+        .needs_next_ring = transfers->disk.id != 0 && is_moving};
 }
 
 static size_t set_bytes(uint32_t count) {
@@ -74,7 +76,7 @@ void complete_begin(struct henge_transfers *transfers) {
 
 void complete_publish(struct henge_transfers *transfers) {
     const struct ranges *complete = &transfers->holdings.complete,
-                        *settled = settled_ranges(transfers);
+                        *settled = &transfers->settling.ranges;
     const bool is_due = schedule_has(&transfers->schedule, CHORE_PUBLISH_SOON) &&
                         (holdings_have_next(&transfers->holdings) ||
                          transfers->now_ns - transfers->published.at_ns >= PUBLISH_NS);
@@ -124,8 +126,6 @@ void complete_confirm(struct henge_transfers *transfers) {
      * callers then find what the poll has published. */
     atomic_store_explicit(&published->doubts, transfers->progress.doubts, memory_order_release);
     atomic_store_explicit(&published->gaps, transfers->progress.gaps, memory_order_release);
-    atomic_store_explicit(&published->settled_until_ns,
-                          transfers->promises.now_ns + SETTLED_VALID_NS, memory_order_release);
     if (transfers->schedule.scanned_view != 0) {
         atomic_store_explicit(&published->view, transfers->schedule.scanned_view,
                               memory_order_release);
@@ -140,7 +140,7 @@ void complete_verify(const struct henge_transfers *transfers) {
     const struct complete_set *set =
         atomic_load_explicit(&transfers->published.set, memory_order_relaxed);
     ASSERT(set == NULL || ranges_include(&transfers->holdings.complete, &set->ranges));
-    ASSERT(set == NULL || ranges_include(settled_ranges(transfers), &set->settled));
+    ASSERT(set == NULL || ranges_include(&transfers->settling.ranges, &set->settled));
     ASSERT(set == NULL || set->basis.absences == transfers->roster.absences);
 }
 
@@ -243,13 +243,9 @@ bool henge_transfers_view_has(const struct henge_transfers *transfers,
 bool henge_transfers_view_is_settled(const struct henge_transfers *transfers,
                                      const struct henge_view *view, uint64_t after,
                                      uint64_t until) {
-    const struct published *published = &transfers->published;
-    /* Acquire: these pair with the stores in complete_confirm. A newer view may show a death. */
-    const uint64_t until_ns =
-        atomic_load_explicit(&published->settled_until_ns, memory_order_acquire);
-    if (view->number > atomic_load_explicit(&published->view, memory_order_acquire) ||
-        env_now_ns(transfers->env) >= until_ns || has_doubts(transfers) ||
-        is_raised(&transfers->alarms.gaps, &published->gaps)) {
+    /* Acquire: pairs with the store in complete_confirm. A newer view may show a fetch. */
+    if (view->number > atomic_load_explicit(&transfers->published.view, memory_order_acquire) ||
+        has_doubts(transfers) || is_raised(&transfers->alarms.gaps, &transfers->published.gaps)) {
         return false;
     }
     /* Acquire: pairs with the exchange in complete_publish. */

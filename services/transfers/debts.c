@@ -69,18 +69,6 @@ bool owe_all_owners(struct henge_transfers *transfers, const void *rings, struct
     return has_memory;
 }
 
-/* The next owners have changed, so the latest writes may have missed a joiner that stays one. It
- * fills the range again if it sees that change, but gossip can skip one that is undone. */
-bool owe_joiners(struct henge_transfers *transfers, const void *rings, struct range *piece) {
-    const struct owner_peers owners = owners_in(transfers, rings, piece);
-    bool has_memory = true;
-    for (uint32_t i = 0; i < owners.count; i++) {
-        has_memory &=
-            owners.all[i]->is_in_ring[HENGE_RING_CURRENT] || owe(transfers, owners.all[i], *piece);
-    }
-    return has_memory;
-}
-
 /* The batch is the peers whose serial is above *since. */
 static bool owe_batch(struct henge_transfers *transfers, const void *since, struct range *piece) {
     const struct owner_peers owners = owners_in(transfers, transfers->rings.of, piece);

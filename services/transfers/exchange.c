@@ -5,7 +5,6 @@
  * be dropped, including when memory runs out. */
 #include "base/hash.h"
 #include "services/transfers/outgoing.h"
-#include "services/transfers/promises.h"
 
 #define OFFERS_FORGOTTEN_NS (30 * NS_PER_S)
 #define MISSING_NS (1 * NS_PER_S)
@@ -52,14 +51,9 @@ static void add_holders(const struct henge_transfers *transfers, const struct st
 
 /* Shortens the range to where one answer applies. */
 static void answer(const struct henge_transfers *transfers, const struct store_peer *asker,
-                   const struct store_header *question, struct store_entry *entry) {
+                   struct store_entry *entry) {
     if (!disk_is_admitted(&transfers->disk)) {
         entry->flags = 0; /* it is discarding its data */
-        return;
-    }
-    /* Releases before 0.9.0 send something else in that field. */
-    if (!asker->is_before_0_9 && !has_placement(transfers, question->ask.placement)) {
-        entry->flags = ANSWER_EARLY;
         return;
     }
     entry->flags = ranges_cut(&transfers->holdings.stored, &entry->range) ? ANSWER_STORED : 0;
@@ -93,21 +87,11 @@ static void answer(const struct henge_transfers *transfers, const struct store_p
     }
 }
 
-/* The other owners must stop dropping tombstones before a further member copies the range. */
-static bool admits_reader(struct henge_transfers *transfers, struct store_peer *peer,
-                          struct range range) {
-    return keepers_add_reader(transfers, peer, range) &&
-           promises_allow_reader(transfers, peer, range);
-}
-
 /* A missing range is left to its inquiry, which can often serve the offer with the same fetch. */
 static void take_offer(struct henge_transfers *transfers, struct store_peer *peer,
                        struct range range) {
     struct memory *memory = &transfers->memory;
     struct ranges parts = {0};
-    if (!keepers_add_reader(transfers, peer, range)) {
-        return;
-    }
     /* If this member has the range complete, it need not remember the holder, which will offer it
      * again. */
     if (ranges_add_part(&parts, memory, range, &transfers->holdings.owned) &&
@@ -141,10 +125,7 @@ static void take_entry(struct message *reply, struct store_peer *peer,
     } else if (header->kind == STORE_RECEIPT && header->receipt.serial == peer->serial) {
         debts_take_receipt(transfers, peer, entry->range);
     } else if (header->kind == STORE_ASK && !disk_is_in_doubt(&transfers->disk)) {
-        answer(transfers, peer, header, entry);
-        if ((entry->flags & ANSWER_STORED) != 0 && !admits_reader(transfers, peer, entry->range)) {
-            entry->flags = ANSWER_EARLY;
-        }
+        answer(transfers, peer, entry);
         message_add(reply, entry);
     } else if (header->kind == STORE_ANSWER) {
         source_answered(&peer->source);
@@ -165,10 +146,6 @@ static void take_disk_message(struct henge_transfers *transfers, struct store_pe
                               const struct store_header *header, struct bytes_reader *reader) {
     struct store_entry entry;
     if ((transfers->disk.id == 0 && header->kind != STORE_GIVE_UP) || header->count == 0) {
-        return;
-    }
-    if (header->kind >= STORE_QUERY) {
-        promises_receive(transfers, peer, header, reader);
         return;
     }
     if (header->kind == STORE_TESTIMONY) {
@@ -216,10 +193,6 @@ void exchange_receive(struct henge_transfers *transfers, const struct store_note
         successors_receive(transfers, peer, &header, &reader);
         return;
     }
-    if (header.kind == STORE_READY || header.kind == STORE_CONSENT) {
-        activation_receive(transfers, peer, &header);
-        return;
-    }
     if (header.kind >= STORE_CHECK) {
         take_disk_message(transfers, peer, &header, &reader);
         return;
@@ -263,7 +236,7 @@ static void send_offer(struct henge_transfers *transfers, struct store_peer *pee
     message.header.offer.serial = peer->serial;
     for (uint32_t i = 0; i < count; i++) {
         struct range range = peer->debt.all[(first + i) % peer->debt.count];
-        if (may_offer(transfers, &range) && promises_allow_reader(transfers, peer, range)) {
+        if (may_offer(transfers, &range)) {
             message_add_range(&message, range);
         }
     }
@@ -280,7 +253,6 @@ static void ask_silent(struct henge_transfers *transfers) {
         if (peer->source.asked_ns != 0 && transfers->now_ns - peer->source.asked_ns >= MISSING_NS &&
             peer_is_paired(peer)) {
             message_start(&message, transfers, peer, STORE_ASK);
-            message.header.ask.placement = 0;
             message.header.ask.round = transfers->clock;
             message_add_range(&message, (struct range){0, 0});
             message_flush(&message);

@@ -4,7 +4,7 @@
  * henge_transfers_arrived does not name a source, so an arrival counts only for what the
  * application had to read, given every list of sources that it was shown for the fetch. */
 #include "base/min_max.h"
-#include "services/transfers/promises.h"
+#include "services/transfers/transfers_internal.h"
 #include <string.h>
 
 #define HANDOFFS_STUCK_NS (10 * NS_PER_S)
@@ -234,6 +234,12 @@ bool fetches_are_running(const struct henge_transfers *transfers) {
     return false;
 }
 
+struct store_peer *fetch_only_source(const struct henge_transfers *transfers,
+                                     const struct fetch *fetch) {
+    return fetch->plan.is_handoff ? peer_table_find(&transfers->peers, fetch->plan.candidates[0].id)
+                                  : NULL;
+}
+
 void fetches_check_sources(struct henge_transfers *transfers) {
     for (uint32_t i = 0; i < transfers->fetches_max; i++) {
         struct fetch *fetch = &transfers->fetches.all[i];
@@ -352,8 +358,7 @@ bool fetches_next_cancelled(struct henge_transfers *transfers, struct henge_tran
 static struct inquiry *find_ready(struct henge_transfers *transfers, bool is_degraded) {
     for (uint32_t i = 0; i < INQUIRIES_MAX; i++) {
         struct inquiry *inquiry = &transfers->inquiries.all[i];
-        if (inquiry->state == INQUIRY_READY && inquiry->plan.is_degraded == is_degraded &&
-            promises_allow_fetch(transfers, inquiry->plan.range)) {
+        if (inquiry->state == INQUIRY_READY && inquiry->plan.is_degraded == is_degraded) {
             return inquiry;
         }
     }
@@ -374,13 +379,10 @@ static struct store_peer *find_offer(const struct henge_transfers *transfers) {
     const uint32_t start = transfers->fetches.next_source % transfers->peers.count;
     struct store_peer *first = NULL;
     FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
-        const struct ranges *wanted = &peer->source.wanted;
-        const bool has_offer =
-            wanted->count > 0 && promises_allow_fetch(transfers, wanted->all[wanted->count - 1]);
-        if (has_offer && peer->index >= start) {
+        if (peer->source.wanted.count > 0 && peer->index >= start) {
             return peer;
         }
-        first = first == NULL && has_offer ? peer : first;
+        first = first == NULL && peer->source.wanted.count > 0 ? peer : first;
     }
     return first;
 }

@@ -376,7 +376,6 @@ static void send_questions(struct henge_transfers *transfers, struct store_peer 
                            uint32_t first) {
     struct message message;
     message_start(&message, transfers, peer, STORE_ASK);
-    message.header.ask.placement = required_placement(transfers);
     message.header.ask.round = transfers->clock;
     for (uint32_t i = first; i < INQUIRIES_MAX; i++) {
         struct inquiry *inquiry = &transfers->inquiries.all[i];

@@ -1,8 +1,5 @@
 /* services/transfers/outgoing.c - see outgoing.h. */
 #include "services/transfers/outgoing.h"
-#include "base/min_max.h"
-
-enum { ENTRY_BYTES = 16, OVERHEAD_BYTES = 48 /* the header and the longest trailer */ };
 
 static void message_rewind(struct message *message) {
     message->header.count = 0;
@@ -54,18 +51,4 @@ void message_add_range(struct message *message, struct range range) {
     struct store_entry entry;
     entry.range = range;
     message_add(message, &entry);
-}
-
-uint32_t message_add_page(struct message *message, const struct ranges *set, uint64_t from) {
-    const size_t bytes =
-        min_of(store_datagram_bytes_max(message->transfers->node), (size_t)STORE_MESSAGE_BYTES_MAX);
-    const uint32_t capacity = (uint32_t)((bytes - OVERHEAD_BYTES) / ENTRY_BYTES - 1);
-    const uint32_t first = ranges_search(set, from);
-    const uint32_t end = min_of(set->count, first + capacity);
-    message_add_range(message,
-                      (struct range){from, end < set->count ? set->all[end - 1].last : UINT64_MAX});
-    for (uint32_t i = first; i < end; i++) {
-        message_add_range(message, set->all[i]);
-    }
-    return end;
 }

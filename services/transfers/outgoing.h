@@ -22,9 +22,6 @@ void message_start(struct message *message, struct henge_transfers *transfers,
                    const struct store_peer *peer, enum store_message_kind kind);
 void message_add(struct message *message, const struct store_entry *entry);
 void message_add_range(struct message *message, struct range range);
-/* Fills an empty message with the range that it covers, which starts at `from`, and as many of the
- * set's ranges from there on as fit, with space for a trailer. Returns the index of the next. */
-uint32_t message_add_page(struct message *message, const struct ranges *set, uint64_t from);
 /* Queues the entries that have been added, if any. */
 void message_flush(struct message *message);
 

@@ -88,6 +88,7 @@ enum henge_status own_marker_begin(struct henge_transfers *transfers) {
                             .is_established = transfers->creation.is_established,
                             .replicas = (uint8_t)transfers->replicas};
     (void)mark_disk(transfers, &marker);
+    tidiness_begin(transfers, &marker);
     transfers->announced.awaits_data = transfers->env->config->ring_await_data != 0;
     return announce(transfers, &marker, 0);
 }
@@ -172,24 +173,6 @@ static bool is_entering_store(const struct henge_transfers *transfers) {
            transfers->now_ns - transfers->admission.round_ns < PROGRESS_PAUSE_NS;
 }
 
-/* Tells the node whether it must stay JOINING. Returns whether that has changed. */
-static bool hold_joining(struct henge_transfers *transfers, const struct outlook *outlook) {
-    const bool is_joining = transfers->self->state == HENGE_RING_JOINING;
-    const bool is_held = outlook->is_waiting || disk_is_in_doubt(&transfers->disk) ||
-                         (transfers->announced.awaits_data && transfers->roster.is_pending);
-    const bool may_join = activation_step(transfers, is_joining && !is_held);
-    struct store_call call = {.operation = STORE_AWAIT_DATA,
-                              .awaits_data = is_joining && !may_join};
-    /* A node that loses its place starts to wait by itself, even if there is nothing to fetch. */
-    const bool is_new = call.awaits_data != transfers->announced.awaits_data;
-    const bool is_ready = may_join && !transfers->roster.is_pending;
-    if ((!is_new && !is_ready) || store_call(transfers, &call) != HENGE_OK) {
-        return false;
-    }
-    transfers->announced.awaits_data = call.awaits_data;
-    return is_new;
-}
-
 bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook) {
     const struct store_peer *self = transfers->self;
     struct marker marker = self->marker;
@@ -222,13 +205,28 @@ bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook)
     report_shortfall(transfers, shortfall);
     bool has_advertised = false;
     const bool has_new_majority = mark_majority(transfers, &marker);
+    const bool has_new_tidiness =
+        marker.disk != 0 && tidiness_mark(transfers, &marker, own_marker_delay_ns(transfers));
     if (mark_shortfall(transfers, shortfall, &marker) || has_new_majority || has_new_disk ||
-        marker.digest != self->marker.digest || marker.is_clear != self->marker.is_clear ||
-        marker.origin != self->marker.origin || is_establishment_due(transfers) ||
-        arrived != transfers->announced.arrived ||
+        has_new_tidiness || marker.digest != self->marker.digest ||
+        marker.is_clear != self->marker.is_clear || marker.origin != self->marker.origin ||
+        is_establishment_due(transfers) || arrived != transfers->announced.arrived ||
         transfers->announced.has_tally != (transfers->saving.tally >= 0)) {
         has_advertised =
             !is_entering_store(transfers) && announce(transfers, &marker, arrived) == HENGE_OK;
     }
-    return hold_joining(transfers, outlook) || has_advertised;
+    struct store_call call = {
+        .operation = STORE_AWAIT_DATA,
+        .awaits_data = self->state == HENGE_RING_JOINING &&
+                       (outlook->is_waiting || disk_is_in_doubt(&transfers->disk) ||
+                        (transfers->announced.awaits_data && transfers->roster.is_pending))};
+    /* A node that loses its place starts to wait by itself, even if there is nothing to fetch. */
+    const bool is_new = call.awaits_data != transfers->announced.awaits_data;
+    const bool is_ready =
+        self->state == HENGE_RING_JOINING && !call.awaits_data && !transfers->roster.is_pending;
+    if ((is_new || is_ready) && store_call(transfers, &call) == HENGE_OK) {
+        transfers->announced.awaits_data = call.awaits_data;
+        has_advertised |= is_new;
+    }
+    return has_advertised;
 }

@@ -91,17 +91,3 @@ bool for_each_piece(struct henge_transfers *transfers, const struct ranges *set,
     }
     return true;
 }
-
-bool may_use_quorums(const struct henge_transfers *transfers) {
-    return transfers->disk.id != 0 || transfers->replicas > 2;
-}
-
-uint64_t required_placement(const struct henge_transfers *transfers) {
-    const struct rings *rings = &transfers->rings;
-    return rings->is_moving && may_use_quorums(transfers) ? rings->placement : 0;
-}
-
-bool has_placement(const struct henge_transfers *transfers, uint64_t required) {
-    return required == 0 ||
-           (required == transfers->rings.placement && transfers->release.is_quiesced);
-}

@@ -4,9 +4,8 @@
  * The work is proportional to the ranges that move, after one pass over the rings. A change has two
  * phases. The first allocates and is idempotent, so it can be repeated when memory runs out; the
  * second cannot fail. */
-#include "base/hash.h"
 #include "base/range_digest.h"
-#include "services/transfers/promises.h"
+#include "services/transfers/transfers_internal.h"
 
 struct change {
     const struct store_rings *rings;
@@ -27,7 +26,7 @@ static bool note_move(struct henge_transfers *transfers, struct change *change,
     struct store_peer *const *old_peers = transfers->rings.peers[which].by_slot;
     struct store_peer *const *new_peers = transfers->rings.incoming[which].by_slot;
     bool has_memory = true;
-    if (which == HENGE_RING_NEXT && may_use_quorums(transfers)) {
+    if (which == HENGE_RING_NEXT && transfers->disk.id != 0) {
         has_memory &=
             ranges_add_part(&change->regrouped, memory, range, &transfers->holdings.owned);
     }
@@ -37,7 +36,6 @@ static bool note_move(struct henge_transfers *transfers, struct change *change,
         }
         struct store_peer *peer = old_peers[move->old_slots[i]];
         peer->digest_change[which] -= digest;
-        has_memory &= keepers_note_loss(transfers, peer, range);
         has_memory &= which == HENGE_RING_NEXT || witness_move(transfers, peer, range, true);
         if (which == HENGE_RING_CURRENT && !peer->is_in_ring[HENGE_RING_NEXT]) {
             has_memory &= ranges_add(&change->drained, memory, range);
@@ -131,27 +129,10 @@ static bool keep_owned(struct henge_transfers *transfers, const struct ranges *o
     return has_memory;
 }
 
-/* Returns whether a joiner may have displaced this member, and the change is a join or a drain. A
- * removal is neither, and its refill needs every copy that is left. */
-static bool may_be_displaced(const struct peer_table *peers) {
-    bool has_consented = false;
-    for (uint32_t i = 0; i < peers->count; i++) {
-        const struct store_peer *peer = peers->all[i];
-        const uint64_t digest = peer->digest[HENGE_RING_CURRENT];
-        if (peer->is_in_ring[HENGE_RING_NEXT] && digest != 0 &&
-            digest + peer->digest_change[HENGE_RING_CURRENT] == 0) {
-            return false;
-        }
-        has_consented |= peer->may_be_active;
-    }
-    return has_consented;
-}
-
 /* A write needs a quorum of each ring, so it can miss a pending owner and a leaving one. That is
  * harmless only if the two never become a quorum of both rings, which another change can bring
  * about. The pending owner then starts again, even if it has meanwhile become a provisional current
- * one. If it has joined, or may have (activation.c), it may have seen a ring without the leaving
- * one, so that one does. */
+ * one. If it has joined, it may have seen a ring without the leaving one, so that one does. */
 static bool drop_regrouped(struct henge_transfers *transfers, struct change *change) {
     struct memory *memory = &transfers->memory;
     struct holdings *holdings = &transfers->holdings;
@@ -159,8 +140,6 @@ static bool drop_regrouped(struct henge_transfers *transfers, struct change *cha
     const bool has_memory =
         ranges_unite(&established, memory, &holdings->owns[HENGE_RING_CURRENT]) &&
         ranges_subtract(&established, memory, &holdings->provisional) &&
-        (!may_be_displaced(&transfers->peers) ||
-         ranges_intersect(&established, memory, &holdings->owns[HENGE_RING_NEXT])) &&
         ranges_subtract(&change->regrouped, memory, &established) &&
         ranges_subtract(&change->joined, memory, &holdings->owns[HENGE_RING_NEXT]) &&
         ranges_intersect(&change->joined, memory, &change->owns[HENGE_RING_NEXT]) &&
@@ -199,7 +178,7 @@ static bool add_if_unsteady(struct henge_transfers *transfers, const void *conte
 static bool find_provisional(struct henge_transfers *transfers, struct change *change) {
     const struct unsteady_search search = {change->rings->ring, &change->provisional};
     struct ranges taken = {0};
-    const bool has_memory = !may_use_quorums(transfers) || MUTANT(PROVISIONAL_RANGE_KEPT) ||
+    const bool has_memory = transfers->disk.id == 0 || MUTANT(PROVISIONAL_RANGE_KEPT) ||
                             (find_taken_over(transfers, change, &taken) &&
                              for_each_piece(transfers, &taken, add_if_unsteady, &search));
     ranges_clear(&taken, &transfers->memory);
@@ -225,7 +204,6 @@ static bool add_debts(struct henge_transfers *transfers, struct change *change) 
     return transfers->creation.has_gap ||
            (ranges_intersect(&change->moved, &transfers->memory, &transfers->holdings.stored) &&
             for_each_piece(transfers, &change->moved, owe_new_owners, rings) &&
-            for_each_piece(transfers, &change->regrouped, owe_joiners, rings) &&
             (MUTANT(DELETES_WITHOUT_EVIDENCE) ||
              for_each_piece(transfers, &change->lost, owe_all_owners, rings)));
 }
@@ -287,22 +265,6 @@ static void adopt_ring(struct henge_transfers *transfers, enum henge_ring_which 
     rings->of[which] = adopted.ring;
 }
 
-/* Unlike a fingerprint, it ignores the members of weight 0. */
-static uint64_t placement_of(const struct peer_table *peers) {
-    uint64_t sum = 0;
-    for (uint32_t i = 0; i < peers->count; i++) {
-        const uint64_t digest = peers->all[i]->digest[HENGE_RING_NEXT];
-        sum += digest != 0 ? hash64_pair(peers->all[i]->id, digest) : 0;
-    }
-    return sum | 1;
-}
-
-void ownership_update_moving(struct henge_transfers *transfers) {
-    transfers->rings.is_moving =
-        depends_on_next_ring(transfers) ||
-        (transfers->rings.is_moving && !holdings_have_next(&transfers->holdings));
-}
-
 static void commit(struct henge_transfers *transfers, struct change *change, bool has_moved) {
     const bool has_grown = henge_ring_members_count(change->rings->ring[HENGE_RING_NEXT]) >
                            henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]);
@@ -313,17 +275,10 @@ static void commit(struct henge_transfers *transfers, struct change *change, boo
     for (enum henge_ring_which which = 0; which <= HENGE_RING_NEXT; which++) {
         adopt_ring(transfers, which);
     }
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        struct store_peer *peer = transfers->peers.all[i];
-        peer->may_be_active &=
-            peer->is_in_ring[HENGE_RING_NEXT] && !peer->is_in_ring[HENGE_RING_CURRENT];
-    }
     holdings_adopt(&transfers->holdings, change->owns, &change->owned);
     holdings_adopt_provisional(&transfers->holdings, &change->provisional);
-    transfers->rings.placement = placement_of(&transfers->peers);
-    ownership_update_moving(transfers);
     roster_rings_changed(transfers);
-    if (change->lost.count > 0 || (has_moved && may_use_quorums(transfers))) {
+    if (change->lost.count > 0 || (has_moved && transfers->disk.id != 0)) {
         release_outdate_views(&transfers->release);
     }
     /* Members of weight 0 change the fingerprint, but move nothing and so delay nothing. */

@@ -176,11 +176,6 @@ void peer_table_remove(struct peer_table *peers, uint32_t index) {
     ranges_clear(&peer->debt, peers->memory);
     ranges_clear(&peer->unasked, peers->memory);
     ranges_clear(&peer->confirmed, peers->memory);
-    ranges_clear(&peer->keeper.shared, peers->memory);
-    ranges_clear(&peer->keeper.ranges, peers->memory);
-    ranges_clear(&peer->given.granted, peers->memory);
-    ranges_clear(&peer->given.recalled, peers->memory);
-    ranges_clear(&peer->taken.ranges, peers->memory);
     ranges_clear(&peer->disk.lapsed, peers->memory);
     ranges_clear(&peer->testimony.doubts, peers->memory);
     memory_release(peers->memory, peer, sizeof(*peer), HENGE_MEMORY_CORE);

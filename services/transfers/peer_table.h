@@ -11,32 +11,6 @@
 #include "services/transfers/origin.h"
 #include "services/transfers/source.h"
 
-/* keepers.c: where a peer has keys, among this store's ranges. Stamps are those of questions. */
-struct keeper {
-    struct ranges shared; /* both own them, and they have the same owners in both rings */
-    struct ranges ranges; /* it may have keys there, without being an owner */
-    uint64_t added_stamp; /* the last one before `ranges` grew */
-    uint64_t heard_stamp; /* the last one that it has answered for a census */
-};
-
-/* promises.c: what this store has promised to a peer. */
-struct given_promise {
-    struct ranges granted, recalled;
-    uint64_t granted_ns, recalled_ns; /* when those lapse */
-    uint64_t round;                   /* of the recall */
-    uint64_t question;                /* the stamp of one that this poll has to answer, or 0 */
-};
-
-/* promises.c: what a peer has promised to this store. */
-struct taken_promise {
-    struct ranges ranges;
-    uint64_t asked_ns;    /* when the question was sent that it rests on */
-    uint64_t sent_ns;     /* when the last one was */
-    uint64_t first_stamp; /* the answers to earlier ones are ignored */
-    uint64_t heard_from;  /* the first hash that the answer to that one does not cover yet */
-    uint32_t lifetime;    /* of the peer */
-};
-
 struct store_peer {
     uint64_t id;    /* hash of the name */
     uint32_t index; /* in the table */
@@ -50,6 +24,7 @@ struct store_peer {
     uint32_t payload_version; /* of the record that was read last */
     uint64_t seen_ns;         /* when this generation was first seen */
     uint64_t scan;            /* the last scan of a view that listed it */
+    uint32_t extent;          /* marker_extent of its last marker, in any generation */
     enum henge_ring_state state;
     bool is_up; /* ALIVE or SUSPECT */
     bool is_suspect;
@@ -91,19 +66,18 @@ struct store_peer {
     struct ranges unasked;   /* a question about these is due */
     struct ranges confirmed; /* its answers in this round */
 
-    /* activation.c */
-    uint64_t consent_round; /* the last in which it has consented to this member's activation */
-    bool may_be_active;     /* it is JOINING, and has this store's consent; ownership.c clears it */
-
     uint64_t given_up_for; /* takeover.c: the generation whose previous disk is given up, or 0 */
 
     /* These fields are used with has_quorum_writes. */
     struct peer_disk disk;
     struct testimony testimony;
     uint64_t confirmed_round; /* retirement.c: the last attempt that it has confirmed */
-    struct keeper keeper;
-    struct given_promise given;
-    struct taken_promise taken;
+    bool was_untidy;          /* tidiness.c: at the last survey */
+    uint64_t excuses_ns;      /* tidiness.c: until when a handoff from it need not be advertised */
+    struct {
+        uint64_t since_ns; /* TIME_NEVER: it is not */
+        uint32_t lifetime;
+    } ready; /* settled.c */
 };
 
 enum { PEERS_PER_WORD = 64 };
@@ -261,15 +235,6 @@ static inline bool peer_is_outstanding(const struct store_peer *peer) {
     return !peer->is_up && !peer_is_in_a_ring(peer) &&
            (peer_is_missing(peer) ||
             (peer_disk_is_covered(peer) && peer->disk.fate < FATE_EVICTED));
-}
-
-/* Returns whether its disk may have keys in ranges that it has never been seen to own, or it runs a
- * release that would not say so. */
-static inline bool peer_may_have_any_key(const struct store_peer *peer) {
-    const struct marker *marker = &peer->marker;
-    return peer->hides_markers ||
-           (peer_is_paired(peer) && (peer->is_foreign || peer->is_before_0_9 ||
-                                     !marker->is_covered || marker->is_restored));
 }
 
 static inline bool peer_is_owed(const struct store_peer *peer) {

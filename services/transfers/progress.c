@@ -1,12 +1,12 @@
 /* services/transfers/progress.c - henge_transfers_poll: processes what has changed, announces this
  * store's progress, and decides when the member may become ACTIVE, leave, or delete.
  *
- *     a JOINING member   becomes ACTIVE when all joining members have their ranges (activation.c)
+ *     a JOINING member   becomes ACTIVE when all joining members have their ranges
  *     a DRAINING member  may leave when the owners have taken over all its ranges (successors.c)
  *     an ACTIVE member   deletes a range that it does not own keep_ms after they have fetched it
  *
  * Neither of the last two happens if the next ring cannot spare the member (departure.c). */
-#include "services/transfers/promises.h"
+#include "services/transfers/transfers_internal.h"
 
 /* An event can come before the view that shows the change. */
 #define RECHECK_SOON_NS (20 * NS_PER_MS)
@@ -128,7 +128,7 @@ static enum henge_status apply_input(struct henge_transfers *transfers, struct s
     transfers->progress.doubts = input->doubts;
     transfers->progress.gaps = input->gaps;
     react(transfers);
-    has_memory = has_memory && debts_step(transfers) && keepers_follow_rings(transfers);
+    has_memory = has_memory && debts_step(transfers);
     transfers->progress.may_fetch =
         has_memory && may_fetch(transfers); /* the answers depend on it */
     for (const struct store_note *note = input->datagrams.first; has_memory && note != NULL;
@@ -234,8 +234,7 @@ static uint64_t next_time(const struct henge_transfers *transfers, bool is_soon)
                               transfers->rings.fingerprint_ns + own_marker_delay_ns(transfers),
                               transfers->release.clear_ns + CLEAR_SPREADS_NS,
                               transfers->inquiries.retry_ns,
-                              transfers->activation.ask_ns,
-                              transfers->settling.advance_ns,
+                              transfers->tidiness.next_ns,
                               own_marker_digest_ns(transfers),
                               transfers->release.calm_ns == TIME_NEVER
                                   ? TIME_NEVER
@@ -281,7 +280,6 @@ static uint64_t disks_step(struct henge_transfers *transfers) {
 
 static uint64_t step(struct henge_transfers *transfers, bool is_soon) {
     struct outlook outlook;
-    ownership_update_moving(transfers);
     takeover_step(transfers);
     const uint64_t disk_ns = transfers->disk.id != 0 ? disks_step(transfers) : TIME_NEVER;
     /* The other members rely on the marker, so it must not get ahead of the file. */

@@ -5,8 +5,8 @@
  * (peer_table.h). Invariant: a peer that is not busy is quiet. So code that may end that must call
  * peer_table_touch, and a loop over the busy peers must have no use for a quiet one.
  *
- * A quiet peer is *lagging* if it has yet to report that it has its ranges. In a new store, all
- * are. It only ever matters whether some such peer exists, so a search among them
+ * A quiet peer is *lagging* if it has yet to report that it has its ranges, or that it is tidy. In
+ * a new store, all are. It only ever matters whether some such peer exists, so a search among them
  * (quiet_any_lagging) usually ends at the first. */
 #include "services/transfers/transfers_internal.h"
 
@@ -33,10 +33,21 @@ static bool has_trusted_disk(const struct store_peer *peer) {
            disk->generation == peer->generation && disk->lapsed.count == 0;
 }
 
+/* settled.c has noted whether it is ready, and has a timer for the wait that follows. */
+static bool is_watched(const struct store_peer *peer) {
+    return peer->ready.lifetime == peer->lifetime &&
+           (peer->ready.since_ns != TIME_NEVER) == peer->marker.is_tidy;
+}
+
 bool peer_is_quiet(const struct henge_transfers *transfers, const struct store_peer *peer) {
     return peer != transfers->self && is_running(transfers, peer) && is_steady_owner(peer) &&
            !has_exchange(peer) && !peer->marker.awaits_disk && peer->given_up_for == 0 &&
-           (transfers->disk.id == 0 || has_trusted_disk(peer));
+           (transfers->disk.id == 0 || (has_trusted_disk(peer) && is_watched(peer)));
+}
+
+bool peer_is_lagging(const struct henge_transfers *transfers, const struct store_peer *peer) {
+    return peer->is_behind || (transfers->disk.id != 0 &&
+                               (!peer->marker.is_tidy || peer->extent != peer_digest(peer)));
 }
 
 bool quiet_any_lagging(const struct henge_transfers *transfers, peer_test *test) {
@@ -50,7 +61,7 @@ bool quiet_any_lagging(const struct henge_transfers *transfers, peer_test *test)
 void quiet_step(struct henge_transfers *transfers) {
     FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
         if (peer_is_quiet(transfers, peer)) {
-            peer_table_rest(&transfers->peers, peer, peer->is_behind);
+            peer_table_rest(&transfers->peers, peer, peer_is_lagging(transfers, peer));
         }
     }
 }

@@ -121,18 +121,6 @@ bool ranges_add_part(struct ranges *ranges, struct memory *memory, struct range 
     return true;
 }
 
-bool ranges_add_difference(struct ranges *ranges, struct memory *memory, const struct ranges *a,
-                           const struct ranges *b) {
-    struct range range = {};
-    bool has_memory = true;
-    for (uint64_t from = 0;
-         has_memory && range.last != UINT64_MAX && ranges_find_difference(a, b, from, &range);
-         from = range.last + 1) {
-        has_memory = ranges_add(ranges, memory, range);
-    }
-    return has_memory;
-}
-
 /* Replaces the set with the result if that is complete. */
 static bool replace(struct ranges *ranges, struct memory *memory, struct ranges *result,
                     bool is_complete) {
@@ -168,21 +156,16 @@ bool ranges_intersect(struct ranges *ranges, struct memory *memory, const struct
 
 bool ranges_subtract(struct ranges *ranges, struct memory *memory, const struct ranges *other) {
     struct ranges result = {0};
-    return replace(ranges, memory, &result, ranges_add_difference(&result, memory, ranges, other));
-}
-
-bool ranges_equal(const struct ranges *a, const struct ranges *b) {
-    return a->count == b->count &&
-           (a->count == 0 || memcmp(a->all, b->all, a->count * sizeof(struct range)) == 0);
-}
-
-bool ranges_meet(const struct ranges *a, const struct ranges *b) {
-    for (uint32_t i = 0; i < a->count; i++) {
-        if (ranges_overlap(b, a->all[i])) {
-            return true;
+    struct range range;
+    bool has_memory = true;
+    for (uint64_t from = 0; has_memory && ranges_find_difference(ranges, other, from, &range);
+         from = range.last + 1) {
+        has_memory = ranges_add(&result, memory, range);
+        if (range.last == UINT64_MAX) {
+            break;
         }
     }
-    return false;
+    return replace(ranges, memory, &result, has_memory);
 }
 
 bool ranges_overlap(const struct ranges *ranges, struct range range) {

@@ -35,10 +35,6 @@ bool ranges_remove(struct ranges *ranges, struct memory *memory, struct range ra
 bool ranges_add_part(struct ranges *ranges, struct memory *memory, struct range range,
                      const struct ranges *filter);
 
-/* Adds the hashes that are in `a` but not in `b`, which are both other sets. */
-bool ranges_add_difference(struct ranges *ranges, struct memory *memory, const struct ranges *a,
-                           const struct ranges *b);
-
 /* Union, intersection and difference, in place. The set is unchanged if memory runs out. */
 bool ranges_unite(struct ranges *ranges, struct memory *memory, const struct ranges *other);
 bool ranges_intersect(struct ranges *ranges, struct memory *memory, const struct ranges *other);
@@ -59,9 +55,6 @@ bool ranges_find_difference(const struct ranges *a, const struct ranges *b, uint
                             struct range *range_out);
 /* Returns whether all hashes of `part` are in the set. */
 bool ranges_include(const struct ranges *ranges, const struct ranges *part);
-bool ranges_equal(const struct ranges *a, const struct ranges *b);
-/* Returns whether the sets have a hash in common. It is faster if `a` is the smaller one. */
-bool ranges_meet(const struct ranges *a, const struct ranges *b);
 /* Asserts that the ranges are sorted, and neither overlap nor touch. */
 void ranges_verify(const struct ranges *ranges);
 

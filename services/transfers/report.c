@@ -10,7 +10,7 @@
 
 #define REPEAT_NS (60 * NS_PER_S)
 #define GRACE_NS (10 * NS_PER_S)
-/* Maintenance can pause the collection of tombstones, and that matters only if it goes on. */
+/* Any maintenance pauses the collection of tombstones, and that matters only if it goes on. */
 #define UNSETTLED_NS (3600 * NS_PER_S)
 
 enum { NAMED_MAX = 4, NAMES_BYTES = (NAMED_MAX + 1) * (HENGE_NAME_BYTES + 16) };
@@ -158,15 +158,14 @@ static void report_unpaired(struct henge_transfers *transfers) {
     }
 }
 
-/* The other owners withhold their promises while a keeper is down, so that one is the cause. */
+/* Every member is untidy while a former one still counts, so that one is the cause. */
 static bool unsettles(const struct henge_transfers *transfers, const struct store_peer *peer) {
     return settled_waits_for(transfers, peer) && !peer->is_up;
 }
 
 static void report_unsettled(struct henge_transfers *transfers) {
     char names[NAMES_BYTES];
-    const bool is_paused =
-        transfers->keepers.steady.count > 0 && settled_ranges(transfers)->count == 0;
+    const bool is_paused = transfers->disk.id != 0 && transfers->settling.calm_ns == TIME_NEVER;
     if (is_due(transfers, is_paused, UNSETTLED_NS, &transfers->reports.unsettled_ns) &&
         (write_names(transfers, unsettles, names) > 0 ||
          write_names(transfers, settled_waits_for, names) > 0)) {

@@ -27,6 +27,11 @@ static bool is_candidate(const struct store_peer *peer) {
            (peer->disk.fate < FATE_EVICTED || !peer->is_out);
 }
 
+static uint64_t rings_of(const struct henge_transfers *transfers) {
+    return hash64_pair(henge_ring_fingerprint(transfers->rings.of[HENGE_RING_CURRENT]),
+                       henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT]));
+}
+
 /* Returns whether this store has done its part for all members that have left the ring so far. */
 static bool has_refilled(const struct henge_transfers *transfers) {
     if (MUTANT(RETIRED_BEFORE_REFILL)) {
@@ -82,7 +87,7 @@ void retirement_answer(struct henge_transfers *transfers, const struct store_pee
     if (member == transfers->self || disk == 0) {
         return;
     }
-    const bool confirms = header->refilled.rings == rings_fingerprint(transfers) &&
+    const bool confirms = header->refilled.rings == rings_of(transfers) &&
                           has_refilled(transfers) && (member == NULL || is_replaceable(member));
     if (member != NULL) {
         learn(transfers, member, disk, confirms ? FATE_RETIRING : FATE_HOLDER);
@@ -240,10 +245,10 @@ void retirement_step(struct henge_transfers *transfers) {
         return;
     }
     if (attempt->round == 0 || attempt->member != member->id || attempt->disk != member->disk.id ||
-        attempt->rings != rings_fingerprint(transfers)) {
+        attempt->rings != rings_of(transfers)) {
         attempt->member = member->id;
         attempt->disk = member->disk.id;
-        attempt->rings = rings_fingerprint(transfers);
+        attempt->rings = rings_of(transfers);
         attempt->round = clock_advance(transfers);
     }
     if (ask_owners(transfers, is_due) == 0) {

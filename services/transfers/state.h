@@ -76,12 +76,6 @@ struct successors {
     bool has_handed_off;    /* and the answers too */
 };
 
-/* activation.c: a joiner's request for consent. */
-struct activation {
-    uint64_t placement; /* of struct rings; 0: it is not ready to ask */
-    uint64_t round, round_ns, ask_ns;
-};
-
 /* roster.c */
 struct roster {
     uint64_t scans; /* counts the full ones */
@@ -97,6 +91,7 @@ struct roster {
     _Atomic bool sees_majority;
     uint64_t foreign_origin;  /* of a member of another store that is up (origin.h), or 0 */
     uint32_t holders_missing; /* those that are down, and in neither ring */
+    uint32_t haste;           /* the highest in the markers of the stores that are up */
 };
 
 /* creation.c */
@@ -214,43 +209,21 @@ struct rings {
     uint32_t number;         /* of the last pair that the link has lent */
     uint64_t changed_ns;     /* when a range last changed owners */
     uint64_t fingerprint_ns; /* when the fingerprint of the next ring last changed */
-    uint64_t placement;      /* a hash of all members' ranges in the next ring; never 0 */
-    bool is_moving; /* a join or a drain affects its ranges, or it has yet to refill after one */
 };
 
-/* keepers.c */
-struct keepers {
-    uint64_t rings;        /* the rings_fingerprint that `steady` belongs to */
-    struct ranges steady;  /* owned, with the same owners in both rings */
-    struct ranges known;   /* no keeper of these has been missed */
-    struct ranges kept;    /* these have a keeper */
-    uint64_t census_stamp; /* only the answers to later questions count for a census */
-    uint64_t survey_ns;    /* when to find `kept` and the next two fields again */
-    bool needs_census;     /* a steady range is not known */
-    bool has_outstanding;  /* see peer_is_outstanding */
-    bool is_stale;         /* find them now */
+/* tidiness.c */
+struct tidiness {
+    uint64_t tidy_ns; /* since when it is tidy; TIME_NEVER: it is not */
+    uint64_t fetches_ns, debts_ns, outstanding_ns; /* from when the marker has to show these */
+    uint64_t next_ns;                              /* the first of those times that matters */
+    uint64_t excuses_ns; /* that of the peers that were untidy at the last survey */
 };
-
-/* promises.c. Its times are those of the node's clock, which any thread can read. */
-struct promises {
-    struct ranges bound;      /* this store has promised them, and has not been released */
-    struct ranges unpromised; /* steady, but another owner has not promised them */
-    bool is_stale;            /* those two have to be found again */
-    bool has_begun;           /* `bound` includes what the previous process may have promised */
-    uint64_t rings;           /* see struct keepers */
-    uint64_t now_ns, start_ns, tick_ns;
-    uint64_t stamp;     /* the time of the last question; no two have the same */
-    uint32_t next_peer; /* the index of the one to ask first */
-};
-
-enum { SETTLING_STAGES = 5 };
 
 /* settled.c */
 struct settling {
-    /* The ranges that have been calm for at least so many quarters of keep_ms. */
-    struct ranges stages[SETTLING_STAGES];
-    uint64_t advance_ns; /* when they move on to the next stage */
-    uint64_t rings;      /* see struct keepers */
+    struct ranges ranges; /* those that are settled */
+    uint64_t until_ns;    /* when they have to be found again; 0: now */
+    uint64_t calm_ns;     /* since when only owners pause ranges; TIME_NEVER: all are paused */
 };
 
 /* exchange.c */
@@ -273,7 +246,6 @@ struct published {
     /* What those two and sees_majority account for: the node's alarms, and the number of a view. */
     _Atomic uint32_t doubts, gaps;
     _Atomic uint64_t view;
-    _Atomic uint64_t settled_until_ns; /* on the node's clock: when a promise could lapse */
     struct epoch_entry *retired;
     uint64_t at_ns;
 };
@@ -356,7 +328,6 @@ struct henge_transfers {
 
     struct successors successors;
     struct debts debts;
-    struct activation activation;
     struct last_scan last_scan;
     struct roster roster;
     struct creation creation;
@@ -370,8 +341,7 @@ struct henge_transfers {
     struct directory directory;
     struct retirement retirement;
     struct rings rings;
-    struct keepers keepers;
-    struct promises promises;
+    struct tidiness tidiness;
     struct settling settling;
     struct exchange exchange;
     struct published published;

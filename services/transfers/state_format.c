@@ -1,6 +1,5 @@
 /* services/transfers/state_format.c - see state_format.h. */
 #include "services/transfers/state_format.h"
-#include "services/transfers/promises.h"
 
 bool state_format_open(struct bytes_reader *reader) {
     return bytes_get_u32(reader) == STATE_MAGIC;
@@ -99,10 +98,6 @@ static enum henge_status get_peer_disk(struct henge_transfers *transfers,
     saved.retired = (flags & OTHER_HAS_RETIRED) != 0 ? bytes_get_u64(reader) : 0;
     const enum henge_status status = get_ranges(reader, &transfers->memory, &saved.lapsed);
     witness_restore(transfers, peer, &saved);
-    if (status == HENGE_OK && (flags & OTHER_KEEPER) != 0 && transfers->has_quorum_writes &&
-        !keepers_add_everywhere(transfers, peer)) {
-        return HENGE_NO_MEMORY;
-    }
     return status;
 }
 

@@ -31,7 +31,7 @@
  *          u32  number of other members, then for each:
  *               u64 name hash, u64 disk, u64 generation, u8 checks, u8 enum disk_fate
  *               u8  bit 0: uncovered; bit 1: has missed lapses; bit 2: removed; bit 3: restored;
- *                   bit 4: has retired its predecessor; bit 5: is a keeper (keepers.c)
+ *                   bit 4: has retired its predecessor
  *               u64 that predecessor, with bit 4 only
  *               set lapses
  *     u64  XXH3 (64 bits, seed 0) of all preceding bytes */
@@ -62,8 +62,7 @@ enum {
     OTHER_MISSED_LAPSES = 1 << 1,
     OTHER_REMOVED = 1 << 2,
     OTHER_RESTORED = 1 << 3,
-    OTHER_HAS_RETIRED = 1 << 4,
-    OTHER_KEEPER = 1 << 5
+    OTHER_HAS_RETIRED = 1 << 4
 };
 
 /* What the file says about the previous run. */

@@ -177,8 +177,7 @@ static void put_peer_disk(struct bytes_writer *row, const struct store_peer *pee
                           (peer->disk.missed_lapses ? OTHER_MISSED_LAPSES : 0) |
                           (peer->disk.is_removed ? OTHER_REMOVED : 0) |
                           (peer->disk.is_restored ? OTHER_RESTORED : 0) |
-                          (peer->disk.retired != 0 ? OTHER_HAS_RETIRED : 0) |
-                          (peer->keeper.ranges.count > 0 ? OTHER_KEEPER : 0));
+                          (peer->disk.retired != 0 ? OTHER_HAS_RETIRED : 0));
     if (peer->disk.retired != 0) {
         bytes_put_u64(row, peer->disk.retired);
     }

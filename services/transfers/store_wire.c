@@ -55,7 +55,7 @@ bool store_entry_get(struct bytes_reader *reader, uint8_t kind, struct store_ent
         }
     }
     const bool is_range = kind < STORE_MISSING || kind == STORE_TESTIMONY ||
-                          kind == STORE_CONFIRM || kind == STORE_CONFIRMED || kind >= STORE_QUERY;
+                          kind == STORE_CONFIRM || kind == STORE_CONFIRMED;
     return !reader->failed && (!is_range || entry_out->range.first <= entry_out->range.last);
 }
 
@@ -78,7 +78,7 @@ struct disk_record store_testimony_record(const struct store_header *header,
 
 static bool is_known_kind(uint8_t kind) {
     return (kind >= STORE_OFFER && kind <= STORE_OUT) ||
-           (kind >= STORE_CHECK && kind <= STORE_RELEASE);
+           (kind >= STORE_CHECK && kind <= STORE_CONFIRMED);
 }
 
 bool store_message_check(struct bytes_reader *reader, struct store_header *header_out) {

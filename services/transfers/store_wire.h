@@ -9,11 +9,10 @@
  *     u8   kind
  *     u64  first word; see struct store_header
  *     u64  second word
- *     u16  entries; each starts with u64 first hash, u64 last hash (all kinds but the following)
+ *     u16  entries; each starts with u64 first hash, u64 last hash (kinds 1 to 4, 10, 15 and 16)
  *          or u64 name hash, u64 generation (kinds 5 and 6)
  *          or u64 disk, u64 generation in which it was last trusted (kind 9)
  *          or u64 name hash, u64 disk (kinds 11 to 14)
- *          or two unused words (kinds 17 and 18)
  *
  *     1 OFFER    Fetch these ranges from the sender. Repeated with backoff until confirmed.
  *     2 RECEIPT  These ranges were fetched after the offer with this serial number; any other is
@@ -26,7 +25,7 @@
  *     6 OUT      The reply: these members were evicted or have handed off.
  *     7, 8       Reserved, and dropped. Releases before 0.9.0 send them.
  *
- * Kinds 9 to 13, and 19 to 22, pass only between stores with has_quorum_writes (disk.h).
+ * Kinds 9 to 13 pass only between stores with has_quorum_writes (disk.h).
  *
  *     9 CHECK    What do you know about my disk? The entry may be followed by u8 1: first put it
  *                on record and retire its predecessor, since it has refilled its ranges.
@@ -40,20 +39,10 @@
  *                higher one replies with that, and with the same entry.
  *    14 GIVE_UP  An operator has given up the disk that this one replaces (takeover.c).
  *
- * Releases before 0.9.0 drop the remaining kinds (successors.c, activation.c, promises.c):
+ * Releases before 0.9.0 drop these two (successors.c):
  *
  *    15 CONFIRM  Which of these ranges do you have completely, and own in the next ring?
- *    16 CONFIRMED  The reply, unless there are none.
- *    17 READY    May I become ACTIVE? The entry is unused.
- *    18 CONSENT  The reply, if it is yes.
- *    19 QUERY    Which ranges do you promise? The entry is ignored, and so is the
- *                question if the receiver has other rings.
- *    20 PROMISE  The reply. The first entry is the range that the datagram covers. The others are
- *                the ranges in it that both own but the sender does not promise, and those that it
- *                stores but does not own. They are followed by u8 1 if it knows of a disk outside
- *                the ring that is down and may yet be read, and otherwise 0.
- *    21 RECALL   Stop relying on my promise for these ranges. Repeated every second.
- *    22 RELEASE  The reply, with the same entries. */
+ *    16 CONFIRMED  The reply, unless there are none. */
 #ifndef SERVICES_TRANSFERS_STORE_WIRE_H
 #define SERVICES_TRANSFERS_STORE_WIRE_H
 
@@ -75,13 +64,7 @@ enum store_message_kind {
     STORE_COUNTER,
     STORE_GIVE_UP,
     STORE_CONFIRM,
-    STORE_CONFIRMED,
-    STORE_READY,
-    STORE_CONSENT,
-    STORE_QUERY,
-    STORE_PROMISE,
-    STORE_RECALL,
-    STORE_RELEASE
+    STORE_CONFIRMED
 };
 
 /* What a witness has on record under a name. */
@@ -119,9 +102,9 @@ struct store_header {
             uint64_t serial; /* the holder's, for this owner */
         } offer, receipt;
         struct {
-            uint64_t placement; /* unless it is 0, only a store with this next ring may answer */
+            uint64_t unused;
             uint64_t round;
-        } ask, confirm, consent;
+        } ask, confirm;
         struct {
             uint64_t serial; /* as in an offer */
             uint64_t round;
@@ -145,21 +128,13 @@ struct store_header {
         struct {
             uint64_t value;
         } counter;
-        struct {
-            uint64_t rings; /* as above */
-            uint64_t stamp; /* the asker's time */
-        } query;            /* and PROMISE */
-        struct {
-            uint64_t unused;
-            uint64_t round;
-        } recall; /* and RELEASE */
     };
 };
 
 struct store_entry {
     union {
         uint64_t words[2];
-        struct range range; /* the kinds that are not named below */
+        struct range range; /* OFFER, RECEIPT, ASK, ANSWER, TESTIMONY, CONFIRM, CONFIRMED */
         struct {
             uint64_t id, generation;
         } member; /* MISSING, OUT */

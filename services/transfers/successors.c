@@ -42,7 +42,6 @@ static void send_ranges(struct henge_transfers *transfers, const struct store_pe
                         enum store_message_kind kind, uint64_t round, const struct ranges *ranges) {
     struct message message;
     message_start(&message, transfers, peer, kind);
-    message.header.confirm.placement = required_placement(transfers);
     message.header.confirm.round = round;
     for (uint32_t i = 0; i < ranges->count; i++) {
         message_add_range(&message, ranges->all[i]);
@@ -80,10 +79,9 @@ void successors_receive(struct henge_transfers *transfers, struct store_peer *pe
         (void)store_entry_get(reader, header->kind, &entry);
         (void)ranges_add(&ranges, &transfers->memory, entry.range);
     }
-    if (header->kind == STORE_CONFIRM && has_placement(transfers, header->confirm.placement)) {
+    if (header->kind == STORE_CONFIRM) {
         answer(transfers, peer, round, &ranges);
-    } else if (header->kind == STORE_CONFIRMED && round != 0 &&
-               round == transfers->successors.round) {
+    } else if (round != 0 && round == transfers->successors.round) {
         (void)ranges_unite(&peer->confirmed, &transfers->memory, &ranges);
         transfers->successors.has_answers = true;
     }

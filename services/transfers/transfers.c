@@ -25,7 +25,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "core/events/subscriptions.h"
-#include "services/transfers/promises.h"
+#include "services/transfers/transfers_internal.h"
 #include "henge/events.h"
 #include <stdlib.h>
 #include <string.h>
@@ -213,6 +213,7 @@ enum henge_status henge_transfers_create(struct henge_node *node,
         transfers->holdings = holdings_of(&transfers->memory, &transfers->schedule);
         transfers->disk = disk_of(&transfers->memory, &transfers->schedule);
         transfers->release = release_of(options.keep_ms * NS_PER_MS);
+        settled_withdraw(transfers);
         state_file_init(transfers);
         directory_init(transfers);
         memcpy(transfers->role, options.role, strlen(options.role) + 1);
@@ -271,8 +272,6 @@ void henge_transfers_destroy(struct henge_transfers *transfers) {
     debts_deinit(transfers);
     inquiries_deinit(transfers);
     takeover_deinit(transfers);
-    keepers_deinit(transfers);
-    promises_deinit(transfers);
     settled_withdraw(transfers);
     state_file_deinit(transfers);
     directory_release(transfers);

@@ -35,9 +35,6 @@
  *     outgoing.c       builds datagrams
  *     successors.c     which ranges their owners have taken over
  *     debts.c          what each owner has yet to fetch from this member
- *     activation.c     when a joiner that has its ranges may become ACTIVE
- *     keepers.c        which other members may have keys in this store's ranges
- *     promises.c       what the owners of a range have promised each other
  *     witness.c        what has become of the other members' disks
  *     disk_counter.c   detects a disk that has gone back in time
  *     database.c       ties the store's files to the engine's database
@@ -52,6 +49,7 @@
  *     admission.c      whether this member's disk may be used, and is still complete
  *     retirement.c     when a removed member stops being a holder
  *     ownership.c      ring changes: owned ranges, debts and holders
+ *     tidiness.c       what this store advertises for the collection of tombstones
  *     settled.c        where no old data can come back
  *     exchange.c       messages to and from other stores
  *     complete.c       publishes the complete ranges to other threads
@@ -98,11 +96,6 @@ static inline uint64_t clock_advance(struct henge_transfers *transfers) {
     return ++transfers->clock;
 }
 
-static inline uint64_t rings_fingerprint(const struct henge_transfers *transfers) {
-    return hash64_pair(henge_ring_fingerprint(transfers->rings.of[HENGE_RING_CURRENT]),
-                       henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT]));
-}
-
 /* owners.c */
 /* Adds the members of the ring to the peer table. Clear the result even after a failure. */
 bool ring_peers_find(struct henge_transfers *transfers, const struct henge_ring *ring,
@@ -133,15 +126,6 @@ static inline bool may_be_pending(const struct henge_transfers *transfers,
            peer->is_in_ring[HENGE_RING_NEXT] && !peer_is_steady(peer);
 }
 
-/* Returns whether joins and drains must keep quorum reads right, even if they overlap. An engine
- * may use quorums without declaring them, but with up to two replicas a quorum is all owners. */
-bool may_use_quorums(const struct henge_transfers *transfers);
-/* Members see overlapping changes in different orders. One that takes part in a change therefore
- * accepts answers only from those with the same next ring (tests/model/overlap.pml). These return
- * what its questions carry, and whether this store may answer such a question. */
-uint64_t required_placement(const struct henge_transfers *transfers);
-bool has_placement(const struct henge_transfers *transfers, uint64_t required);
-
 /* A fill does without such a member if enough current owners have had the range. Otherwise the
  * brief rings of a cold start would make the disks that refill wait for each other. */
 static inline bool is_lost_former_owner(const struct owner_peers *owners,
@@ -151,11 +135,16 @@ static inline bool is_lost_former_owner(const struct owner_peers *owners,
 
 /* quiet.c */
 typedef bool peer_test(const struct henge_transfers *transfers, const struct store_peer *peer);
-peer_test peer_is_quiet;
+peer_test peer_is_quiet, peer_is_lagging;
 /* Returns whether the test holds for a lagging peer that is not busy. */
 bool quiet_any_lagging(const struct henge_transfers *transfers, peer_test *test);
 /* Call this at the end of a poll. */
 void quiet_step(struct henge_transfers *transfers);
+
+/* Returns whether keep_ms has passed since then, which may be TIME_NEVER. */
+static inline bool has_lasted(const struct henge_transfers *transfers, uint64_t since_ns) {
+    return since_ns != TIME_NEVER && transfers->now_ns - since_ns >= transfers->release.keep_ns;
+}
 
 /* successors.c */
 /* The answers so far no longer count. */
@@ -169,8 +158,8 @@ uint64_t successors_step(struct henge_transfers *transfers);
 bool successors_take_deletion(struct henge_transfers *transfers, struct range *range_out);
 void successors_deinit(struct henge_transfers *transfers);
 
-/* debts.c. The context of these visitors is the new pair of rings. */
-piece_visitor owe_new_owners, owe_all_owners, owe_joiners;
+/* debts.c. The context of the two visitors is the new pair of rings. */
+piece_visitor owe_new_owners, owe_all_owners;
 void debts_owe_all(struct henge_transfers *transfers, struct store_peer *peer);
 /* The same for all peers, at a pace that a large cluster can bear. */
 void debts_owe_everyone(struct henge_transfers *transfers);
@@ -189,11 +178,6 @@ void debts_take_receipt(struct henge_transfers *transfers, struct store_peer *pe
 void debts_cancel(struct henge_transfers *transfers, struct store_peer *peer);
 void debts_deinit(struct henge_transfers *transfers);
 
-/* activation.c */
-void activation_receive(struct henge_transfers *transfers, struct store_peer *peer,
-                        const struct store_header *header);
-/* Returns whether the member may become ACTIVE. `is_ready`: it is JOINING, and has its data. */
-bool activation_step(struct henge_transfers *transfers, bool is_ready);
 /* witness.c */
 /* Records that the peer has lost or gained a range of the current ring. */
 bool witness_move(struct henge_transfers *transfers, struct store_peer *peer, struct range range,
@@ -373,6 +357,9 @@ void fetches_check_owned(struct henge_transfers *transfers);
 void fetches_cancel_fills(struct henge_transfers *transfers, const struct ranges *ranges);
 void fetches_cancel_all(struct henge_transfers *transfers);
 bool fetches_are_running(const struct henge_transfers *transfers);
+/* Returns the source of a handoff, or NULL for a fill or if that member is forgotten. */
+struct store_peer *fetch_only_source(const struct henge_transfers *transfers,
+                                     const struct fetch *fetch);
 /* Cancels the fetches that can no longer achieve anything. */
 void fetches_check_sources(struct henge_transfers *transfers);
 /* These return false if there is no event. */
@@ -424,29 +411,25 @@ bool ownership_restore(struct henge_transfers *transfers, struct henge_ring *cur
 bool ownership_take(struct henge_transfers *transfers, const struct store_rings *rings,
                     bool is_new);
 
-/* Call this in each poll. */
-void ownership_update_moving(struct henge_transfers *transfers);
-
-/* Returns whether other next owners would make some of its complete ranges incomplete. */
-static inline bool depends_on_next_ring(const struct henge_transfers *transfers) {
-    return !peer_is_steady(transfers->self) || transfers->holdings.provisional.count > 0;
-}
-
 /* Returns whether a poll has taken a pair of rings. */
 static inline bool ownership_has_begun(const struct henge_transfers *transfers) {
     return transfers->rings.start[HENGE_RING_CURRENT] == NULL;
 }
 
+/* tidiness.c */
+/* Returns whether this store has all of its ranges, and nothing else. */
+bool tidiness_has_only_own_ranges(const struct henge_transfers *transfers);
+/* These set the marker's is_tidy and extent. The second needs its new digest, and returns whether
+ * it must be announced. Good news waits for delay_ns. */
+void tidiness_begin(struct henge_transfers *transfers, struct marker *marker);
+bool tidiness_mark(struct henge_transfers *transfers, struct marker *marker, uint64_t delay_ns);
+
 /* settled.c */
-/* Returns whether the peer keeps a range from being settled. */
-peer_test settled_waits_for;
-/* Nothing is settled for another keep_ms. */
+/* Returns whether the peer keeps every range from being settled. */
+bool settled_waits_for(const struct henge_transfers *transfers, const struct store_peer *peer);
+/* Nothing is settled for another keep_ms. Call this at the start, too. */
 void settled_withdraw(struct henge_transfers *transfers);
 void settled_step(struct henge_transfers *transfers);
-
-static inline const struct ranges *settled_ranges(const struct henge_transfers *transfers) {
-    return &transfers->settling.stages[SETTLING_STAGES - 1];
-}
 
 /* exchange.c */
 void exchange_receive(struct henge_transfers *transfers, const struct store_note *note);

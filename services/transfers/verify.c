@@ -32,7 +32,8 @@ static void verify_peers(const struct henge_transfers *transfers) {
         ASSERT(peer->index == i);
         if (!peer_table_is_busy(&transfers->peers, i)) {
             ASSERT(peer_is_quiet(transfers, peer));
-            ASSERT((peer_table_lagging_from(&transfers->peers, i) == peer) == peer->is_behind);
+            ASSERT((peer_table_lagging_from(&transfers->peers, i) == peer) ==
+                   peer_is_lagging(transfers, peer));
         }
         ASSERT(peer->holds.count == 0 || peer->is_listed_holder);
         ASSERT(peer->disk.counter == 0 || peer->disk.id != 0);
@@ -57,6 +58,7 @@ static void verify_scan(const struct henge_transfers *transfers) {
         if (peer != NULL && peer_is_quiet(transfers, peer)) {
             ASSERT(peer->generation == record->held_generation);
             ASSERT(peer->payload_version == record->payload_version);
+            ASSERT(peer->marker.haste <= transfers->roster.haste);
         }
     }
     henge_reader_end(transfers->reader);
@@ -97,7 +99,7 @@ static void verify_claims(const struct henge_transfers *transfers) {
     ASSERT(!disk_is_in_doubt(&transfers->disk) || holdings->complete.count == 0);
     ASSERT(!disk_is_refilling(&transfers->disk) || transfers->self->is_behind);
     ASSERT(transfers->self->is_behind || holdings_have_next(holdings));
-    ASSERT(ranges_include(&holdings->complete, settled_ranges(transfers)));
+    ASSERT(ranges_include(&holdings->complete, &transfers->settling.ranges));
     ASSERT(!disk_is_admitted(&transfers->disk) ||
            schedule_has(&transfers->schedule, CHORE_FIND_UNCONTESTED) ||
            ranges_include(&holdings->complete, &transfers->debts.uncontested));

@@ -10,6 +10,8 @@
 /* A member that stays ALIVE for this long has seen the ring, or has learned of its absence. */
 #define WATCHED_NS (30 * NS_PER_S)
 
+enum { ENTRY_BYTES = 16, OVERHEAD_BYTES = 48 /* the header, the counter and the record */ };
+
 static bool is_watching(const struct store_peer *peer) {
     return peer_is_paired(peer) && !peer->is_suspect && peer->marker.disk == peer->disk.id &&
            peer->marker.standing == STANDING_TRUSTED;
@@ -242,12 +244,23 @@ static enum finding finding_of(const struct henge_transfers *transfers,
 
 void witness_testify(struct henge_transfers *transfers, const struct store_peer *peer,
                      const struct store_header *header, const struct store_entry *entry) {
+    const struct ranges *lapsed = &peer->disk.lapsed;
+    const uint64_t from = header->check.lapses_from;
+    const size_t bytes =
+        min_of(store_datagram_bytes_max(transfers->node), (size_t)STORE_MESSAGE_BYTES_MAX);
+    const uint32_t capacity = (uint32_t)((bytes - OVERHEAD_BYTES) / ENTRY_BYTES - 1);
+    const uint32_t first = ranges_search(lapsed, from);
+    const uint32_t end = min_of(lapsed->count, first + capacity);
     struct message reply;
     message_start(&reply, transfers, peer, STORE_TESTIMONY);
     reply.header.testimony.round = header->check.round;
     reply.header.testimony.finding =
         finding_of(transfers, peer, entry->check.disk, entry->check.trusted_generation);
-    (void)message_add_page(&reply, &peer->disk.lapsed, header->check.lapses_from);
+    message_add_range(
+        &reply, (struct range){from, end < lapsed->count ? lapsed->all[end - 1].last : UINT64_MAX});
+    for (uint32_t i = first; i < end; i++) {
+        message_add_range(&reply, lapsed->all[i]);
+    }
     bytes_put_u64(&reply.writer, entry->check.disk == peer->disk.id ? peer->disk.counter : 0);
     bytes_put_u64(&reply.writer, peer->is_foreign ? 0 : peer->disk.id);
     const bool knows_loss = transfers->disk.knows_loss && !peer->is_foreign;

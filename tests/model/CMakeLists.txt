@@ -3,8 +3,6 @@
 if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     henge_sim_test(reclamation_model TIER long SCRIPT check_reclamation)
     henge_sim_test(handoff_model TIER long SCRIPT check_handoff)
-    henge_sim_test(overlap_model TIER long SCRIPT check_overlap)
-    henge_sim_test(promises_model TIER long SCRIPT check_promises)
 
     set(sources judges main operator released rules search)
     list(TRANSFORM sources REPLACE ".+" "disks/\\0.c")

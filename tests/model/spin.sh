@@ -25,7 +25,7 @@ verify() {
         number=$(awk -v name="$mutant" '$1 == "#define" && $2 == name { print $3 }' "$model")
         wanted=$violation
     fi
-    output=$(env MUTANT="$number" "$@" ./pan -n -w22 -m2000000 2>&1) || true
+    output=$(env MUTANT="$number" "$@" ./pan -n -w22 2>&1) || true
     if ! grep -Eq "$wanted" <<<"$output" ||
         { [ "$mutant" = none ] && grep -Eq 'not completed|too small' <<<"$output"; }; then
         printf 'FAILED: mutant %s, %s\n%s\n' "$mutant" "$*" "$output"

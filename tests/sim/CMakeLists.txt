@@ -93,19 +93,7 @@ foreach(name restart-in-outage replaced-long-ago many-replacements evicted-disk 
         cold-eviction empty-group unanswered superseded lost-in-drain too-many-depart hung-disk
         cancelled-drain grown-minority dead-joiner retired-voter rolled-back renamed-disk
         misplaced-data unmounted two-empty copied-settings early-clock restored-database
-        two-stores hung-minority paused thin-links slow-gossip overlapping-changes)
+        two-stores hung-minority paused thin-links slow-gossip)
     henge_sim_test(sim_quorum_${name} TIER ci SANITIZED long
         PROGRAM henge_sim ARGUMENTS --history --store --quorum all --scenario ${name} --seeds 2)
 endforeach()
-foreach(name overlapping-changes too-many-depart cancelled-drain grown-minority)
-    henge_sim_test(sim_undeclared_quorum_${name} TIER ci SANITIZED long
-        PROGRAM henge_sim ARGUMENTS --history --store --quorum none --scenario ${name} --seeds 5)
-endforeach()
-
-# The collection of tombstones.
-henge_seeds(seeds 10)
-henge_sim_test(tombstone_delays TIER ci SANITIZED long
-    SOURCES tombstones/delays.c tombstones/store.c LINK fleet transfers ARGUMENTS ${seeds})
-henge_sim_test(tombstone_churn TIER ci SANITIZED long
-    SOURCES tombstones/churn.c tombstones/store.c LINK fleet transfers ARGUMENTS 40 5)
-henge_sim_test(tombstone_churn_large TIER long PROGRAM tombstone_churn ARGUMENTS 300 4)

@@ -33,7 +33,7 @@ endforeach()
 henge_sim_test(data_oracle_lone_restart TIER ci
     PROGRAM data_oracle ARGUMENTS --quorum all --seed 474)
 henge_seeds(seeds 10)
-foreach(who all some none)
+foreach(who all some)
     henge_sim_test(data_oracle_quorum_${who} TIER ci SANITIZED long
         PROGRAM data_oracle ARGUMENTS --quorum ${who} --seeds ${seeds})
 endforeach()

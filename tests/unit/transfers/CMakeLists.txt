@@ -27,7 +27,7 @@ target_compile_definitions(test_state_file
     PRIVATE STATE_VECTORS="${PROJECT_SOURCE_DIR}/tests/vectors/state_file")
 set(quorum_sources test_creation.c test_departures.c test_directories.c test_usable_copies.c
     test_cost.c test_metadata.c test_alarms.c test_takeover.c test_data_version.c
-    test_old_disks.c test_quorum_writes.c test_retirement.c test_settled.c test_votes.c stores.c
+    test_old_disks.c test_quorum_writes.c test_retirement.c test_tidiness.c test_votes.c stores.c
     test_successors.c test_two_stores.c
     ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
 henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transfers simulation)
@@ -61,11 +61,10 @@ if(HENGE_SANITIZE STREQUAL "")
     henge_mutant_test(quorum CLAIM_UNCHECKED quorum_writes/a_displaced_member)
     henge_mutant_test(quorum RETIRED_BEFORE_REFILL retirement/a_removal_alone)
     henge_mutant_test(quorum RETIRED_DISK_READMITTED old_disks/a_retired_disk)
-    henge_mutant_test(quorum SETTLED_IGNORES_HOLDERS settled/a_former_owner)
-    henge_mutant_test(quorum SETTLED_IGNORES_PAST settled/unless_no_owner)
-    henge_mutant_test(quorum SETTLED_IGNORES_OWNERS settled/a_stalled_owner)
-    henge_mutant_test(quorum PROMISE_BROKEN settled/a_promise_binds)
-    henge_mutant_test(quorum PROMISE_FORGOTTEN settled/a_promise_binds)
+    henge_mutant_test(quorum SETTLED_IGNORES_HOLDERS old_disks/nothing_is_settled)
+    henge_mutant_test(quorum SETTLED_IGNORES_EXTENT tidiness/a_former_owner)
+    henge_mutant_test(quorum SETTLED_IGNORES_OWNERS tidiness/a_stalled_owner)
+    henge_mutant_test(quorum FETCH_CONCEALED tidiness/a_fetch_is_advertised_once)
     henge_mutant_test(quorum STALLED_STORE_COUNTS usable_copies/a_hung_engine)
     henge_mutant_test(quorum DEPARTURE_NEVER_WITHDRAWN departures/just_enough)
     henge_mutant_test(quorum RELEASED_WITHOUT_SUCCESSORS departures/without_await_data)

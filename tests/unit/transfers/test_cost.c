@@ -337,7 +337,7 @@ Test(cost, a_poll_visits_only_the_members_that_need_attention) {
     cr_expect_eq(busy_peers(0), 0);
 }
 
-Test(cost, nor_those_that_only_have_to_stay_calm_for_keep_ms) {
+Test(cost, nor_those_that_only_have_to_stay_tidy_for_keep_ms) {
     stores_options.keep_ms = 60 * SECOND;
     for (int i = 0; i < MEMBERS; i++) {
         start_empty(i, i == 0 ? -1 : 0);
@@ -345,7 +345,7 @@ Test(cost, nor_those_that_only_have_to_stay_calm_for_keep_ms) {
     run(30 * SECOND);
     cr_expect_eq(busy_peers(0), 0);
     cr_expect_eq(settled_share(0), 0);
-    run(90 * SECOND);
+    run(60 * SECOND);
     cr_expect_eq(settled_share(0), 1);
 }
 

@@ -131,11 +131,12 @@ Test(health, a_drained_member_that_returns_is_reported_until_it_is_activated) {
 Test(marker, shortest_and_longest_markers_are_read) {
     struct marker longest;
     memset(&longest, UINT8_MAX, sizeof(longest));
-    longest.is_clear = longest.is_covered = longest.is_restored = true;
+    longest.is_clear = longest.is_covered = longest.is_restored = longest.is_tidy = true;
     longest.is_newcomer = longest.awaits_disk = longest.is_established = true;
     longest.replicas = 8;
     longest.percent = 100;
     longest.standing = STANDING_TRUSTED;
+    longest.haste = MARKER_HASTE_MAX;
     struct marker read;
     char text[STORE_MARKER_BYTES];
     cr_assert(marker_read("0 0 1 0000abcd 0", &read));
@@ -144,14 +145,14 @@ Test(marker, shortest_and_longest_markers_are_read) {
     cr_expect(marker_read("0 0 1 0000abcd 0 9 64", &read) && read.replicas == 0);
     cr_expect_not(marker_read("0 0 1 0000abcd", &read));
     marker_write(&longest, text);
-    cr_expect_lt(strlen(text), STORE_MARKER_BYTES - 1, "this much is reserved");
+    cr_expect_eq(strlen(text), STORE_MARKER_BYTES - 1, "this much is reserved");
     cr_assert(marker_read(text, &read));
     cr_expect(read.replicas == 8 && read.percent == 100 && read.blocker == UINT32_MAX);
     cr_expect(read.origin == UINT64_MAX && read.is_established && read.unavailable == UINT8_MAX);
     cr_expect_eq(read.missing, MARKER_NO_MAJORITY);
     cr_expect(read.disk == UINT64_MAX && read.standing == STANDING_TRUSTED &&
-              read.checks == UINT8_MAX);
-    cr_expect(read.is_covered && read.is_restored);
+              read.checks == UINT8_MAX && read.haste == MARKER_HASTE_MAX);
+    cr_expect(read.is_covered && read.is_restored && read.is_tidy && read.extent == UINT32_MAX);
 }
 
 Test(marker, a_share_survives_its_code) {

@@ -324,7 +324,7 @@ Test(old_disks, a_range_is_settled_only_while_its_owners_are_up) {
     cr_expect_eq(settled_share(0), share);
 }
 
-Test(old_disks, a_range_is_not_settled_while_a_former_owner_has_data) {
+Test(old_disks, nothing_is_settled_while_a_former_owner_has_data) {
     for (int i = 0; i < MEMBERS; i++) {
         stores_options.keep_ms = i == 0 ? SECOND : 60 * SECOND;
         start_empty(i, i == 0 ? -1 : 0);
@@ -334,7 +334,7 @@ Test(old_disks, a_range_is_not_settled_while_a_former_owner_has_data) {
     start_empty(MEMBERS, 0);
     run(40 * SECOND);
     cr_assert_eq(state_of(MEMBERS), HENGE_TRANSFERS_COMPLETE);
-    cr_expect(settled_share(0) > 0 && settled_share(0) < 1);
+    cr_expect_eq(settled_share(0), 0);
     run(60 * SECOND);
     cr_expect_eq(settled_share(0), 1);
 }
@@ -348,7 +348,7 @@ Test(old_disks, nor_if_that_member_has_stopped_polling) {
     stores[2][0].transfers = NULL;
     cr_assert_eq(henge_node_set_weight(hosts[2].node, 0), HENGE_OK);
     run(60 * SECOND);
-    cr_expect(settled_share(0) > 0 && settled_share(0) < 1);
+    cr_expect_eq(settled_share(0), 0);
     stores[2][0].transfers = hung;
     run(60 * SECOND);
     cr_expect_eq(settled_share(0), 1);

@@ -1,4 +1,4 @@
-/* tests/unit/transfers/test_successors.c - which members a DELETE, a drain or a join waits for. */
+/* tests/unit/transfers/test_successors.c - which members a DELETE or a drain waits for. */
 #include "tests/unit/transfers/quorum_stores.h"
 
 enum { SERVERS = 12, JOINER = SERVERS, LEAVER = 1 };
@@ -139,34 +139,4 @@ Test(successors, a_silent_owner_delays_deletion_despite_its_receipts) {
     stores[JOINER][0].is_hung = false;
     run(5 * SECOND);
     cr_expect_gt(all_deletes(), 0);
-}
-
-static bool is_active(int host) {
-    struct henge_reader *reader;
-    const struct henge_view *view;
-    cr_assert_eq(henge_reader_create(hosts[host].node, "test", &reader), HENGE_OK);
-    henge_reader_begin(reader, &view);
-    const bool is_owner = henge_ring_name(henge_view_ring(view, HENGE_RING_CURRENT),
-                                          henge_view_self(view)) != nullptr;
-    henge_reader_end(reader);
-    henge_reader_destroy(reader);
-    return is_owner;
-}
-
-Test(successors, a_joiner_waits_for_the_owners_that_it_displaces_unless_they_hang) {
-    form(SERVERS);
-    start_empty(JOINER, 0);
-    stores[JOINER][0].is_stuck = true;
-    run(10 * SECOND);
-    for (int i = 0; i < SERVERS; i++) {
-        stores[i][0].is_hung = true;
-    }
-    for (uint64_t id = 1; id <= stores[JOINER][0].fetches; id++) {
-        (void)!henge_transfers_arrived(stores[JOINER][0].transfers, id);
-    }
-    run(2 * SECOND);
-    cr_assert_eq(waits_for(JOINER), 0);
-    cr_expect_not(is_active(JOINER));
-    run(15 * SECOND);
-    cr_expect(is_active(JOINER));
 }

@@ -99,7 +99,6 @@ static void weights_shrink_witnesses(void) {
     struct member *joiner = &world.members[5];
     faults_crash_until_end(displaced);
     AWAIT(set_has(view_statuses(unaware).dead, displaced->index));
-    world_run(30000); /* until the promises to it have lapsed */
     member_add(5, 0);
     AWAIT(joiner->is_open && view_statuses(joiner).own_state == HENGE_RING_ACTIVE);
     faults_crash_until_end(unaware);

@@ -51,7 +51,7 @@ static void form_zones(void) {
     }
 }
 
-TestSuite(settled, .init = init, .fini = stores_end, .timeout = 240);
+TestSuite(tidiness, .init = init, .fini = stores_end, .timeout = 240);
 
 static void expect_a_quiet_restart_of_h3(void) {
     for (uint64_t ms = 0; ms < KEEP / 2; ms += SECOND) {
@@ -66,15 +66,15 @@ static void expect_a_quiet_restart_of_h3(void) {
     }
 }
 
-Test(settled, a_restart_pauses_only_its_own_ranges_and_nobody_else_gossips) {
+Test(tidiness, a_restart_pauses_only_its_own_ranges_and_nobody_else_gossips) {
     form_zones();
     restart(3, 0);
     const uint32_t first = own_record(3).version;
     expect_a_quiet_restart_of_h3();
-    cr_expect_leq(own_record(3).version - first, 2, "it is trusted, and then complete");
+    cr_expect_leq(own_record(3).version - first, 2, "it is trusted, and then tidy");
 }
 
-Test(settled, even_if_the_store_opens_before_the_join) {
+Test(tidiness, even_if_the_store_opens_before_the_join) {
     form_zones();
     stores_stop(3);
     run(2 * SECOND);
@@ -84,7 +84,7 @@ Test(settled, even_if_the_store_opens_before_the_join) {
     expect_a_quiet_restart_of_h3();
 }
 
-Test(settled, or_long_after_it) {
+Test(tidiness, or_long_after_it) {
     form_zones();
     stores_stop(3);
     cr_assert_eq(host_start(3), HENGE_OK);
@@ -94,7 +94,7 @@ Test(settled, or_long_after_it) {
     expect_a_quiet_restart_of_h3();
 }
 
-Test(settled, a_join_is_gossiped_only_by_those_that_lose_ranges) {
+Test(tidiness, a_join_is_gossiped_only_by_those_that_lose_ranges) {
     form_zones();
     start_empty(JOINER, 0);
     run(4 * KEEP);
@@ -105,7 +105,7 @@ Test(settled, a_join_is_gossiped_only_by_those_that_lose_ranges) {
     }
 }
 
-Test(settled, a_drain_is_gossiped_only_by_those_that_gain_ranges) {
+Test(tidiness, a_drain_is_gossiped_only_by_those_that_gain_ranges) {
     form_zones();
     drain_and_leave(3);
     run(4 * KEEP);
@@ -117,7 +117,8 @@ Test(settled, a_drain_is_gossiped_only_by_those_that_gain_ranges) {
     }
 }
 
-static void join_while_h0_keeps_its_keys(void) {
+/* The present owners of the ranges that have moved are all tidy. */
+Test(tidiness, a_former_owner_pauses_the_ranges_that_it_has_yet_to_delete) {
     form_zones();
     stores_options.keep_ms = 10 * KEEP;
     restart(0, 1);
@@ -125,113 +126,94 @@ static void join_while_h0_keeps_its_keys(void) {
     start_empty(JOINER, 0);
     run(4 * KEEP);
     cr_assert_eq(stores[0][0].deletes, 0);
-}
-
-Test(settled, a_former_owner_pauses_the_ranges_that_it_has_yet_to_delete) {
-    join_while_h0_keeps_its_keys();
-    cr_expect(settled_share(JOINER) > 0 && settled_share(JOINER) < 1);
+    cr_expect_eq(settled_share(JOINER), 0);
     run(9 * KEEP);
     cr_expect_eq(settled_share(JOINER), 1);
 }
 
-Test(settled, even_after_all_of_their_owners_have_restarted) {
-    join_while_h0_keeps_its_keys();
-    const double share = settled_share(JOINER);
-    for (int i = 1; i <= JOINER; i++) {
-        stores_stop(i);
-    }
-    for (int i = 1; i <= JOINER; i++) {
-        start_with_disk(i, 0);
-    }
-    run(4 * KEEP);
-    cr_assert_eq(stores[0][0].deletes, 0);
-    cr_expect_eq(settled_share(JOINER), share);
+/* Restarts h4, whose fetches from h0 then never end. */
+static void fetch_during_an_objection(uint32_t keep_ms) {
+    stores_options.fetches_max = 1024; /* so that those from h0 block no others */
+    stores_stop(4);
+    stores_options.is_restored = true; /* it objects until it has handed off everything */
+    restart(8, 0);
+    stores_options.is_restored = false;
+    stores_options.keep_ms = keep_ms;
+    start_with_disk(4, 0);
+    stores[4][0].avoids_host_0 = true;
 }
 
-Test(settled, a_dead_server_does_not_pause_the_ranges_of_a_restarted_or_new_one) {
+Test(tidiness, a_fetch_is_advertised_once_no_other_store_objects) {
     form_zones();
-    stores_stop(0);
+    fetch_during_an_objection(KEEP);
+    run(6 * KEEP);
+    cr_assert_eq(henge_transfers_waits_for(stores[2][0].transfers, NULL, 0), 0);
+    cr_expect(settled_share(2) < 1, "h4 is still fetching from h0");
+    restart(4, 0);
+    run(4 * KEEP);
+    cr_expect_eq(settled_share(2), 1);
+}
+
+Test(tidiness, a_fetch_is_advertised_in_time_for_the_shortest_keep_ms) {
+    form_zones();
+    stores_options.keep_ms = 30 * KEEP;
+    restart(0, 1);
     run(KEEP);
+    stores_options.keep_ms = 3 * KEEP / 4;
+    restart(2, 1);
+    fetch_during_an_objection(30 * KEEP);
+    for (uint64_t ms = 0; ms < 4 * KEEP; ms += SECOND) {
+        run(SECOND);
+        cr_assert(settled_share(2) < 1, "h4 is still fetching from h0");
+    }
+    cr_expect(settled_share(2) > 0);
+}
+
+/* h4 could stall, and h2 would not learn of that before its keep_ms is over. */
+Test(tidiness, no_fetch_is_concealed_from_a_store_with_a_short_keep_ms) {
+    form_zones();
+    stores_options.keep_ms = 5 * SECOND;
+    restart(2, 1);
+    stores_options.keep_ms = KEEP;
+    run(4 * KEEP);
+    const uint32_t before = updates_of(4);
     restart(3, 1);
     run(4 * KEEP);
-    cr_expect_eq(settled_share(3), 1, "members of one zone share no range");
-    stores_stop(6);
-    stores_wipe(6);
-    start_empty(6, 1);
-    run(5 * KEEP);
-    cr_expect_eq(settled_share(6), 1);
+    cr_expect_gt(updates_of(4), before, "h4 has fetched from h3");
 }
 
-Test(settled, unless_no_owner_knows_the_past_of_the_range) {
+/* Leaves h4 as the only store that objects. It then has keep_ms until it deletes. */
+static void lose_ranges_and_restart(void) {
+    stores_options.fetches_max = 1024;
+    stores_options.keep_ms = 10 * KEEP;
+    restart(4, 0);
+    stores_options.keep_ms = KEEP;
+    start_empty(JOINER + 1, 0);
+    run(3 * KEEP);
+    restart(4, 0);
+}
+
+Test(tidiness, a_needless_objection_is_withdrawn_during_a_long_fetch) {
     form_zones();
-    for (int i = 0; i < SERVERS; i++) {
-        stores_stop(i);
-    }
-    for (int i = 1; i < SERVERS; i++) {
-        start_with_disk(i, i == 1 ? -1 : 1);
-    }
+    lose_ranges_and_restart();
+    stores[4][0].avoids_host_0 = true;
     run(4 * KEEP);
-    cr_expect_eq(settled_share(3), 0);
-    start_with_disk(0, 1);
-    run(4 * KEEP);
-    cr_expect_eq(settled_share(3), 1);
+    cr_assert_gt(stores[4][0].deletes, 0);
+    cr_expect_eq(settled_share(1), 1, "it shares no range with h4");
 }
 
-Test(settled, a_restored_disk_pauses_all_ranges_until_it_has_handed_off) {
+Test(tidiness, a_store_heeds_its_own_objection) {
     form_zones();
-    stores_options.is_restored = true;
-    restart(3, 0);
-    run(KEEP / 2);
-    cr_expect_eq(settled_share(0), 0);
-    run(4 * KEEP);
-    cr_expect_eq(settled_share(0), 1);
-}
-
-/* h1 is hung, so it cannot release the promises for the ranges that it has found settled. */
-static void expect_no_fetch_under_a_promise(void) {
-    const struct henge_transfers *hung = stores[1][0].transfers;
-    uint32_t fetches = 0;
-    for (uint64_t ms = 0; ms < KEEP; ms += 100) {
+    lose_ranges_and_restart();
+    for (uint64_t ms = 0; ms < 3 * KEEP; ms += 100) {
         stores_run(100);
-        for (int i = 0; i < SERVERS; i++) {
-            const struct henge_transfers *transfers = stores[i][0].transfers;
-            for (uint32_t k = 0; k < transfers->fetches_max; k++) {
-                const struct fetch *fetch = &transfers->fetches.all[k];
-                fetches += fetch->id != 0;
-                cr_assert(fetch->id == 0 ||
-                              !ranges_overlap(settled_ranges(hung), fetch->plan.range),
-                          "h%d", i);
-            }
-        }
+        const struct henge_transfers *transfers = stores[4][0].transfers;
+        cr_assert(transfers->self->extent != 0 || transfers->settling.calm_ns == TIME_NEVER);
     }
-    cr_expect_gt(fetches, 0, "the other ranges are fetched");
+    cr_expect_eq(settled_share(4), 1);
 }
 
-/* h3 and the other owners then have to fetch from each other. */
-static void restart_h3_while_h1_hangs(void) {
-    stores_options.fetches_max = 256; /* so that the stuck fetches block no others */
-    form_zones();
-    set_stuck(true);
-    stores[1][0].is_hung = true;
-    restart(3, 0);
-    stores[3][0].is_stuck = true;
-}
-
-Test(settled, a_promise_binds_its_sender_and_the_next_process) {
-    restart_h3_while_h1_hangs();
-    expect_no_fetch_under_a_promise();
-}
-
-Test(settled, until_it_lapses) {
-    restart_h3_while_h1_hangs();
-    set_stuck(false);
-    run(2 * KEEP);
-    FOR_EACH_BUSY_PEER(peer, &stores[3][0].transfers->peers) {
-        cr_expect_eq(peer->source.wanted.count, 0, "%s", peer->name);
-    }
-}
-
-Test(settled, a_cancelled_join_is_not_waited_for_until_settle_ms) {
+Test(tidiness, a_cancelled_join_is_not_waited_for_until_settle_ms) {
     form_zones();
     stores_options.settle_ms = 2 * KEEP;
     restart(0, 1);
@@ -244,7 +226,7 @@ Test(settled, a_cancelled_join_is_not_waited_for_until_settle_ms) {
     cr_expect_eq(henge_transfers_waits_for(stores[1][0].transfers, NULL, 0), 0);
 }
 
-Test(settled, a_stalled_owner_pauses_its_own_ranges) {
+Test(tidiness, a_stalled_owner_pauses_its_own_ranges) {
     form_zones();
     stores[3][0].is_hung = true;
     run(KEEP);
@@ -252,7 +234,7 @@ Test(settled, a_stalled_owner_pauses_its_own_ranges) {
     cr_expect(settled_share(1) > 0 && settled_share(1) < 1);
 }
 
-Test(settled, the_value_of_henge_arrived_is_maintained_on_request) {
+Test(tidiness, the_value_of_henge_arrived_is_maintained_on_request) {
     start_empty(0, -1);
     stores_options.maintains_arrived = true;
     start_empty(1, 0);
@@ -263,7 +245,7 @@ Test(settled, the_value_of_henge_arrived_is_maintained_on_request) {
 }
 
 /* Every choice changes the ring, and with it the ranges of the founders that have chosen before. */
-Test(settled, a_founder_does_not_gossip_for_each_choice_of_tokens) {
+Test(tidiness, a_founder_does_not_gossip_for_each_choice_of_tokens) {
     stores_initializes[0] = false;
     for (int i = 0; i < SERVERS; i++) {
         hosts[i].config.ring_token_choices = 0;
