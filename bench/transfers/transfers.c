@@ -14,7 +14,8 @@
 enum { MEMBERS_MIN = 9, ROWS_PER_STEP = 6, ROW_NAME_BYTES = 48 };
 
 static const char help[] =
-    "usage: bench_transfers [--json] [--members N] [--vnodes N] [--joiners N] [--dead N] [--seed N]\n"
+    "usage: bench_transfers [--json] [--members N] [--vnodes N] [--joiners N]\n"
+    "                       [--dead N] [--seed N]\n"
     "\n"
     "Takes a simulated quorum store in three zones through its creation, a restart, a join, the\n"
     "drain of the restarted member, and the replacement of a rack, which is a fiftieth of the\n"

@@ -343,7 +343,8 @@ HENGE_PUBLIC bool henge_transfers_sees_majority(const struct henge_transfers *tr
 
 /* Returns how many members of the next ring are waited for, and writes the slots of the first
  * `room` of them. A member is waited for while it is down, lacks some of its ranges, or has yet to
- * fetch from this member. A JOINING member waits only for itself and others that are JOINING.
+ * fetch from this member. A JOINING member waits only for itself and others that are JOINING, and a
+ * DRAINING one only for the owners of the ranges that it stores.
  *
  * If it returns 0 on every ACTIVE member, every key has all its replicas. After a minute of
  * waiting, the log names the members. O(members). [wait-free] */

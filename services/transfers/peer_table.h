@@ -62,9 +62,10 @@ struct store_peer {
     uint64_t receipt_ns;              /* when it last paid off a debt */
 
     /* successors.c: the peer as an owner of ranges that this store is to give up. */
-    uint64_t review;         /* the last one in which it was such an owner */
-    struct ranges unasked;   /* a question about these is due */
-    struct ranges confirmed; /* its answers in this round */
+    uint64_t review;             /* the last one in which it was such an owner */
+    uint64_t unconfirmed_review; /* the last in which its answer was missing */
+    struct ranges unasked;       /* a question about these is due */
+    struct ranges confirmed;     /* its answers in this round */
 
     uint64_t given_up_for; /* takeover.c: the generation whose previous disk is given up, or 0 */
 

@@ -69,7 +69,6 @@ struct successors {
     uint64_t reviews;         /* counts them */
     uint64_t round, round_ns; /* 0: nothing has been asked */
     uint64_t ask_ns;
-    bool has_answers; /* that no review has seen */
     /* The result of the last review. The flags are false for a member of the next ring. */
     struct ranges released; /* surplus that may be deleted */
     bool has_receipts;      /* for everything that is stored */

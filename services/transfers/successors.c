@@ -58,7 +58,10 @@ void successors_send_questions(struct henge_transfers *transfers, struct store_p
 static void answer(struct henge_transfers *transfers, const struct store_peer *asker,
                    uint64_t round, struct ranges *ranges) {
     const struct holdings *holdings = &transfers->holdings;
-    if (!disk_is_admitted(&transfers->disk) ||
+    /* Until a joiner is ACTIVE, a member that leaves would pass its ranges to one without them. */
+    const bool is_held =
+        transfers->self->state == HENGE_RING_JOINING && transfers->announced.awaits_data;
+    if (is_held || !disk_is_admitted(&transfers->disk) ||
         !ranges_intersect(ranges, &transfers->memory, &holdings->complete) ||
         !ranges_intersect(ranges, &transfers->memory, &holdings->owns[HENGE_RING_NEXT])) {
         return;
@@ -83,7 +86,6 @@ void successors_receive(struct henge_transfers *transfers, struct store_peer *pe
         answer(transfers, peer, round, &ranges);
     } else if (round != 0 && round == transfers->successors.round) {
         (void)ranges_unite(&peer->confirmed, &transfers->memory, &ranges);
-        transfers->successors.has_answers = true;
     }
     ranges_clear(&ranges, &transfers->memory);
 }
@@ -136,6 +138,7 @@ static bool check_answers(struct henge_transfers *transfers, const void *context
         struct store_peer *peer = owners.all[i];
         if (!has_confirmed(peer, *piece) && !MUTANT(RECEIPTS_SUFFICE)) {
             is_confirmed = false;
+            peer->unconfirmed_review = transfers->successors.reviews;
             if (review->asks && !peer->is_before_0_9) {
                 ask(transfers, peer, *piece);
             }
@@ -188,12 +191,10 @@ uint64_t successors_step(struct henge_transfers *transfers) {
     const bool is_due = now_ns >= successors->ask_ns;
     /* A review visits every range, so it is repeated only when needed: a result that permits
      * something is good for one poll. */
-    if (is_due || successors->has_answers || successors->has_receipts ||
-        successors->released.count > 0) {
+    if (is_due || successors->has_handed_off || successors->released.count > 0) {
         /* A question that is still queued has not been lost. */
         review(transfers, is_leaving, is_due && !transfers->progress.has_backlog);
     }
-    successors->has_answers = false;
     successors->ask_ns = is_due ? now_ns + ASK_NS : successors->ask_ns;
     return successors->ask_ns;
 }

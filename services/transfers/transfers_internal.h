@@ -535,7 +535,9 @@ static inline bool is_waited_for(const struct henge_transfers *transfers,
 /* The same among the owners of the ranges that this store is to give up. */
 static inline bool delays_handoff(const struct henge_transfers *transfers,
                                   const struct store_peer *peer) {
-    return peer->review == transfers->successors.reviews && is_waited_for(transfers, peer);
+    const struct successors *successors = &transfers->successors;
+    return peer->review == successors->reviews &&
+           (peer->unconfirmed_review == successors->reviews || is_waited_for(transfers, peer));
 }
 
 /* The test behind henge_transfers_waits_for. */

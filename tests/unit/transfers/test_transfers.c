@@ -132,10 +132,12 @@ Test(transfers, a_store_that_keeps_restarting_disturbs_nobody, .timeout = CASE_L
     end(world);
 }
 
-/* The old owners of a new store's keys still store those that lose an owner when a store dies. */
-Test(transfers, a_key_is_not_deleted_while_one_of_its_copies_is_missing, .timeout = CASE_LIMIT_S) {
+/* The old owners of a new store's keys still store them when another store dies. The world counts
+ * the other copies of each key that is deleted. */
+Test(transfers, a_missing_copy_delays_only_the_deletion_of_its_key, .timeout = CASE_LIMIT_S) {
     struct world *world = world_with(10, 6);
     world_run(world, LONG_MS);
+    const uint32_t deleted = world->deleted;
     world_start(world, 6);
     world_settle(world);
     world_kill(world, 0);
@@ -143,13 +145,11 @@ Test(transfers, a_key_is_not_deleted_while_one_of_its_copies_is_missing, .timeou
         world->stores[i].is_stuck = true;
     }
     world_run(world, LONG_MS);
-    const uint32_t deleted = world->deleted; /* the world has counted the other copies of each */
+    cr_expect_gt(world->deleted, deleted);
     for (uint32_t i = 1; i < 7; i++) {
         world->stores[i].is_stuck = false;
     }
-    world_expect_in_place(world);
-    cr_expect_gt(world->deleted, deleted);
-    world_destroy(world);
+    end(world);
 }
 
 /* If the new store dies soon, its keys are still where they were. */
