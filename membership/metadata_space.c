@@ -78,18 +78,6 @@ struct metadata_excess membership_metadata_excess(const struct membership *membe
         .reserved_bytes = reservation.bytes};
 }
 
-struct metadata_excess membership_reserve_marker(struct membership *membership, uint32_t index) {
-    struct record_fields fields;
-    membership_own_fields(membership, &fields);
-    membership->reserved_markers |= 1U << index;
-    const struct metadata_excess excess =
-        membership_metadata_excess(membership, &fields, (struct metadata_size){});
-    if (!metadata_fits(excess)) {
-        membership_release_marker(membership, index);
-    }
-    return excess;
-}
-
 void membership_release_marker(struct membership *membership, uint32_t index) {
     membership->reserved_markers &= ~(1U << index);
 }

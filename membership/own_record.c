@@ -410,3 +410,15 @@ uint64_t own_record_deadline(const struct membership *membership) {
     return time_earlier(time_earlier(health_ns, place_ns),
                         refutation_deadline(&membership->refutation, state));
 }
+
+struct metadata_excess membership_reserve_marker(struct membership *membership, uint32_t index) {
+    struct record_fields fields;
+    membership_own_fields(membership, &fields);
+    membership->reserved_markers |= 1U << index;
+    const struct metadata_excess excess =
+        membership_metadata_excess(membership, &fields, (struct metadata_size){});
+    if (!metadata_fits(excess)) {
+        membership_release_marker(membership, index);
+    }
+    return excess;
+}
