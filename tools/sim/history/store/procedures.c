@@ -148,6 +148,7 @@ void procedure_remove_and_reboot(struct cluster *cluster) {
     store_pin_owners(store_of(cluster));
     cluster_wait(cluster, between(&cluster->random, 0, DEAD_SHOWN_PERIODS + 10));
     act_start(cluster, server, between(&cluster->random, DISK_KEPT, DISK_MOVED));
+    store_excuse_old_disk(store_of(cluster), server);
     cluster_wait(cluster, between(&cluster->random, 5, 20));
     procedure_finish_drain(cluster, server);
 }

@@ -20,7 +20,8 @@ void step_take_down(struct cluster *cluster, struct server *server) {
     if (chance(random, 60)) {
         act_crash(cluster, server, between(random, STOP_TERM, STOP_POWER));
     } else {
-        act_isolate(cluster, server, chance(random, 30));
+        /* Without has_quorum_writes, a member that resumes may briefly act on an outdated ring. */
+        act_isolate(cluster, server, chance(random, 30) && store_of(cluster)->is_strict);
     }
 }
 
