@@ -3,6 +3,7 @@
 if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     henge_sim_test(reclamation_model TIER long SCRIPT check_reclamation)
     henge_sim_test(handoff_model TIER long SCRIPT check_handoff)
+    henge_sim_test(overlap_model TIER long SCRIPT check_overlap)
 
     set(sources judges main operator released rules search)
     list(TRANSFORM sources REPLACE ".+" "disks/\\0.c")
