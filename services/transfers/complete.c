@@ -31,7 +31,7 @@ static struct basis basis_of(const struct henge_transfers *transfers) {
         .ring_version = henge_ring_version(transfers->rings.of[HENGE_RING_CURRENT]),
         .next_fingerprint = henge_ring_fingerprint(transfers->rings.of[HENGE_RING_NEXT]),
         .absences = transfers->roster.absences,
-        .needs_next_ring = transfers->disk.id != 0 && is_moving};
+        .needs_next_ring = may_use_quorums(transfers) && is_moving};
 }
 
 static size_t set_bytes(uint32_t count) {

@@ -20,11 +20,11 @@ static bool may_offer(const struct henge_transfers *transfers, struct range *ran
            (transfers->disk.id == 0 && ranges_cut(&transfers->holdings.owned, range));
 }
 
-/* Returns whether every write that is accepted here from now on is also sent to the asker. */
+/* Returns whether the writes under this store's rings are also sent to the asker. */
 static bool includes_asker(const struct henge_transfers *transfers, const struct store_peer *asker,
                            struct range *range) {
     const struct owner_peers owners = owners_in(transfers, transfers->rings.of, range);
-    return transfers->release.is_quiesced && owners_have(&owners, asker);
+    return owners_have(&owners, asker);
 }
 
 static void add_holders(const struct henge_transfers *transfers, const struct store_peer *asker,
@@ -79,7 +79,10 @@ static void answer(const struct henge_transfers *transfers, const struct store_p
         ranges_cut(&transfers->disk.claim, &entry->range)) {
         entry->flags |= ANSWER_CLAIMED;
     }
-    if (is_complete && has_quorums && !includes_asker(transfers, asker, &entry->range)) {
+    /* Only an engine that declares its quorums has agreed that a pinned view delays a fill. */
+    const bool awaits_views = has_quorums && !transfers->release.is_quiesced;
+    if (is_complete && may_use_quorums(transfers) &&
+        (!includes_asker(transfers, asker, &entry->range) || awaits_views)) {
         entry->flags = ANSWER_EARLY;
     } else if (!is_complete || has_quorums) {
         /* One complete copy is no quorum, so the asker must know of the dead holders. */

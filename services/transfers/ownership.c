@@ -26,7 +26,7 @@ static bool note_move(struct henge_transfers *transfers, struct change *change,
     struct store_peer *const *old_peers = transfers->rings.peers[which].by_slot;
     struct store_peer *const *new_peers = transfers->rings.incoming[which].by_slot;
     bool has_memory = true;
-    if (which == HENGE_RING_NEXT && transfers->disk.id != 0) {
+    if (which == HENGE_RING_NEXT && may_use_quorums(transfers)) {
         has_memory &=
             ranges_add_part(&change->regrouped, memory, range, &transfers->holdings.owned);
     }
@@ -132,7 +132,8 @@ static bool keep_owned(struct henge_transfers *transfers, const struct ranges *o
 /* A write needs a quorum of each ring, so it can miss a pending owner and a leaving one. That is
  * harmless only if the two never become a quorum of both rings, which another change can bring
  * about. The pending owner then starts again, even if it has meanwhile become a provisional current
- * one. If it has joined, it may have seen a ring without the leaving one, so that one does. */
+ * one. If it has joined, it may have seen a ring without the leaving one, so that one does.
+ * tests/model/overlap.pml checks the rule for the pending owner. */
 static bool drop_regrouped(struct henge_transfers *transfers, struct change *change) {
     struct memory *memory = &transfers->memory;
     struct holdings *holdings = &transfers->holdings;
@@ -178,7 +179,7 @@ static bool add_if_unsteady(struct henge_transfers *transfers, const void *conte
 static bool find_provisional(struct henge_transfers *transfers, struct change *change) {
     const struct unsteady_search search = {change->rings->ring, &change->provisional};
     struct ranges taken = {0};
-    const bool has_memory = transfers->disk.id == 0 || MUTANT(PROVISIONAL_RANGE_KEPT) ||
+    const bool has_memory = !may_use_quorums(transfers) || MUTANT(PROVISIONAL_RANGE_KEPT) ||
                             (find_taken_over(transfers, change, &taken) &&
                              for_each_piece(transfers, &taken, add_if_unsteady, &search));
     ranges_clear(&taken, &transfers->memory);

@@ -118,6 +118,15 @@ typedef bool piece_visitor(struct henge_transfers *transfers, const void *contex
 bool for_each_piece(struct henge_transfers *transfers, const struct ranges *set,
                     piece_visitor *visit, const void *context);
 
+/* Returns whether joins and drains must keep quorum reads right (tests/model/overlap.pml). An
+ * engine may use quorums without declaring them. They need the storage policy, and with up to two
+ * replicas a quorum is all owners. */
+static inline bool may_use_quorums(const struct henge_transfers *transfers) {
+    return transfers->disk.id != 0 ||
+           (transfers->replicas > 2 &&
+            transfers->env->config->ring_policy == HENGE_RING_POLICY_STORAGE);
+}
+
 /* A write needs a quorum of each ring, so it can miss a pending owner and a leaving one. The copies
  * of those two are therefore no quorum for a fill. `owners` are the range's current ones. */
 static inline bool may_be_pending(const struct henge_transfers *transfers,

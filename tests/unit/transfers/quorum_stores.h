@@ -6,6 +6,7 @@
 #include "tests/unit/condition_lookup.h"
 #include "tests/unit/transfers/stores.h"
 #include <criterion/criterion.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define SECOND UINT64_C(1000)
@@ -119,6 +120,30 @@ static inline double settled_share(int host) {
     henge_reader_destroy(reader);
     cr_assert_gt(complete, 0);
     return (double)settled / complete;
+}
+
+/* Returns whether every sampled key has two complete copies among the current owners of h0. */
+static inline bool has_all_quorums(void) {
+    struct henge_reader *reader;
+    const struct henge_view *view;
+    bool has_all = true;
+    cr_assert_eq(henge_reader_create(hosts[0].node, "test", &reader), HENGE_OK);
+    henge_reader_begin(reader, &view);
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    for (uint64_t hash = 1, i = 0; i < SAMPLES; i++, hash += UINT64_MAX / SAMPLES) {
+        struct henge_route route;
+        uint32_t copies = 0;
+        cr_assert_eq(henge_ring_owners(ring, hash, 3, &route), HENGE_OK);
+        for (uint32_t k = 0; k < route.owners_count; k++) {
+            const long host = strtol(henge_ring_name(ring, route.owners[k].slot) + 1, nullptr, 10);
+            copies += hosts[host].runtime != nullptr &&
+                      henge_transfers_has(stores[host][0].transfers, hash - 1, hash);
+        }
+        has_all &= copies >= 2;
+    }
+    henge_reader_end(reader);
+    henge_reader_destroy(reader);
+    return has_all;
 }
 
 static inline void drain_and_leave(int host) {

@@ -1,6 +1,5 @@
 /* tests/unit/transfers/test_successors.c - which members a DELETE or a drain waits for. */
 #include "tests/unit/transfers/quorum_stores.h"
-#include <stdlib.h>
 
 enum { SERVERS = 12, JOINER = SERVERS, LEAVER = 1 };
 
@@ -109,29 +108,6 @@ Test(successors, a_dead_co_owner_does) {
     start_with_disk(dead, 0);
     run(15 * SECOND);
     cr_expect(stores[LEAVER][0].is_drained);
-}
-
-/* Returns whether every sampled key has two complete copies among the current owners of h0. */
-static bool has_all_quorums(void) {
-    struct henge_reader *reader;
-    const struct henge_view *view;
-    bool has_all = true;
-    cr_assert_eq(henge_reader_create(hosts[0].node, "test", &reader), HENGE_OK);
-    henge_reader_begin(reader, &view);
-    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
-    for (uint64_t hash = 1, i = 0; i < SAMPLES; i++, hash += UINT64_MAX / SAMPLES) {
-        struct henge_route route;
-        uint32_t copies = 0;
-        cr_assert_eq(henge_ring_owners(ring, hash, 3, &route), HENGE_OK);
-        for (uint32_t k = 0; k < route.owners_count; k++) {
-            const long host = strtol(henge_ring_name(ring, route.owners[k].slot) + 1, nullptr, 10);
-            copies += hosts[host].runtime != nullptr && has((int)host, hash);
-        }
-        has_all &= copies >= 2;
-    }
-    henge_reader_end(reader);
-    henge_reader_destroy(reader);
-    return has_all;
 }
 
 /* Joiners become ACTIVE together, so those that have their ranges wait for the slowest one. */
