@@ -93,7 +93,11 @@ foreach(name restart-in-outage replaced-long-ago many-replacements evicted-disk 
         cold-eviction empty-group unanswered superseded lost-in-drain too-many-depart hung-disk
         cancelled-drain grown-minority dead-joiner retired-voter rolled-back renamed-disk
         misplaced-data unmounted two-empty copied-settings early-clock restored-database
-        two-stores hung-minority paused thin-links slow-gossip)
+        two-stores hung-minority paused thin-links slow-gossip overlapping-changes)
     henge_sim_test(sim_quorum_${name} TIER ci SANITIZED long
         PROGRAM henge_sim ARGUMENTS --history --store --quorum all --scenario ${name} --seeds 2)
+endforeach()
+foreach(name overlapping-changes too-many-depart cancelled-drain grown-minority)
+    henge_sim_test(sim_undeclared_quorum_${name} TIER ci SANITIZED long
+        PROGRAM henge_sim ARGUMENTS --history --store --quorum none --scenario ${name} --seeds 5)
 endforeach()

@@ -32,8 +32,11 @@ endforeach()
 # A member that restarts alone must not take a departure for the loss of a disk.
 henge_sim_test(data_oracle_lone_restart TIER ci
     PROGRAM data_oracle ARGUMENTS --quorum all --seed 474)
+# A drain competes with a careless one for the last spare member.
+henge_sim_test(data_oracle_competing_drains TIER ci
+    PROGRAM data_oracle ARGUMENTS --quorum all --seed 1090)
 henge_seeds(seeds 10)
-foreach(who all some)
+foreach(who all some none)
     henge_sim_test(data_oracle_quorum_${who} TIER ci SANITIZED long
         PROGRAM data_oracle ARGUMENTS --quorum ${who} --seeds ${seeds})
 endforeach()

@@ -179,6 +179,17 @@ static void on_drained(struct member *member) {
     member_stop(member, application_drained_stop, NEVER);
 }
 
+/* Careless drains may have taken the last spare member. An operator who then repeated a withdrawn
+ * drain would keep the next ring short of owners, so that neither could ever finish. */
+static bool competes_with_careless_drain(const struct member *member, member_set active) {
+    member_set careless = 0;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        careless |= world.members[i].may_drain && i != member->index ? set_of(i) : 0;
+    }
+    careless &= faults_staying() & ~active;
+    return careless != 0 && set_count(faults_staying() & ~careless) < world.parameters.replicas;
+}
+
 static void poll_transfers(struct member *member) {
     struct statuses statuses = view_statuses(member);
     /* The operator repeats the drain after a restart or a withdrawal, once the member is ACTIVE,
@@ -187,7 +198,8 @@ static void poll_transfers(struct member *member) {
         member->should_drain = false;
         member->may_drain = true;
     }
-    if (member->should_drain && statuses.own_state == HENGE_RING_ACTIVE) {
+    if (member->should_drain && statuses.own_state == HENGE_RING_ACTIVE &&
+        !competes_with_careless_drain(member, statuses.active)) {
         trace(member, "starts to drain");
         require(henge_node_set_ring_state(member->machine.node, HENGE_RING_DRAINING),
                 "henge_node_set_ring_state");

@@ -199,9 +199,8 @@ bool faults_may_change_ring(const struct member *witness) {
     return (roster & ~faults_staying()) == 0 && (roster & ~view_statuses(witness).active) == 0;
 }
 
-void faults_join(struct member *member) {
-    if (faults_may_change_ring(member) && world.stores_used < STORES_MAX &&
-        set_count(world_roster()) < STORES_AT_ONCE_MAX) {
+void faults_join(struct member *) {
+    if (world.stores_used < STORES_MAX && set_count(world_roster()) < STORES_AT_ONCE_MAX) {
         tally("members", "new");
         member_add(world.stores_used, 0);
         trace(&world.members[world.stores_used - 1], "FAULT new member");
@@ -226,10 +225,9 @@ void faults_drain_once(struct member *member) {
 }
 
 static void drain(struct member *member) {
-    if (world_keeps_quorums() && faults_may_change_ring(member) && roll(4) == 0) {
+    if (world_keeps_quorums() && roll(4) == 0) {
         drain_carelessly();
-    } else if (!member->should_drain && set_count(faults_staying()) > STAYING_MIN &&
-               faults_may_change_ring(member)) {
+    } else if (!member->should_drain && set_count(faults_staying()) > STAYING_MIN) {
         trace(member, "FAULT drain");
         member->should_drain = true;
         member->poll_due_ns = 0;

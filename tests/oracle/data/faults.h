@@ -29,7 +29,8 @@ void faults_end(void);
 /* Returns a random storage member that is serving and not paused, or NULL. */
 struct member *faults_pick_member(void);
 
-/* The operator of a quorum store plans no change while `witness` knows of a join or a drain. */
+/* The operator of a quorum store starts joins and drains at any time, but plans no other change
+ * while `witness` knows of one. */
 bool faults_may_change_ring(const struct member *witness);
 
 /* The faults that both modes have. */

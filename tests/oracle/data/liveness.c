@@ -199,9 +199,11 @@ static void evict_retired_owners(void) {
 }
 
 /* A member that has lost its data_dir cannot answer for its previous disk. An operator who keeps
- * the rules of quorum writes loses one disk at a time, which must never need this. */
+ * the rules of quorum writes loses one disk at a time, which must never need this if all members
+ * declare them. */
 static void give_up_disks(void) {
-    for (uint32_t i = 0; i < world.stores_used && !world_keeps_quorums(); i++) {
+    const bool may_need_it = !world_keeps_quorums() || world.parameters.declarers != DECLARERS_ALL;
+    for (uint32_t i = 0; i < world.stores_used && may_need_it; i++) {
         struct member *member = &world.members[i];
         const char *const name = member->name;
         bool is_named = false;

@@ -51,6 +51,7 @@ const struct script directed_quorum_scripts[] = {
     {"lost-in-drain", STORE_SHAPE(5), outage_lose_disk_in_drain},
     {"too-many-depart", STORE_SHAPE(4), outage_depart_together},
     {"cancelled-drain", STORE_SHAPE(5), outage_cancel_one_drain},
+    {"overlapping-changes", STORE_SHAPE(5), outage_overlap_changes},
     {"hung-disk", STORE_SHAPE(5), outage_hang_disk},
     {"undone-join", STORE_SHAPE(5), outage_undo_join},
     {"empty-group", STORE_SHAPE(4), outage_start_empty_group},

@@ -1,6 +1,7 @@
 /* tools/sim/history/store/departures.c - see departures.h. */
 #include "tools/sim/history/store/departures.h"
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "henge/health.h"
 #include "tools/sim/history/operator/choices.h"
 #include "tools/sim/history/store/gate.h"
@@ -8,6 +9,7 @@
 #include "tools/sim/history/store/repairs.h"
 
 enum { WITHDRAWAL_PERIODS = 15, OVERLAP_PERIODS = 60, HANG_MS = 10000 };
+enum { CHANGES_MAX = 3 /* of each kind */, STAGGER_PERIODS = 8 };
 
 static void depart(struct cluster *cluster, struct server *server) {
     struct henge_node *node = machine_node(&server->machine);
@@ -46,9 +48,6 @@ void outage_depart_together(struct cluster *cluster) {
     const uint32_t members = cluster_side(cluster, 0).count;
     const uint32_t count = between(&cluster->random, members - STORE_REPLICAS + 1, members);
     const struct servers leavers = some_members(cluster, count, NULL);
-    if (!store_of(cluster)->is_strict) {
-        return; /* only has_quorum_writes protects reads from overlapping changes */
-    }
     step_begin_outage(cluster, "too many members depart together");
     for (uint32_t i = 0; i < leavers.count; i++) {
         depart(cluster, leavers.all[i]);
@@ -66,9 +65,6 @@ void outage_depart_together(struct cluster *cluster) {
 
 void outage_cancel_one_drain(struct cluster *cluster) {
     const struct servers leavers = some_members(cluster, 2, NULL);
-    if (!store_of(cluster)->is_strict) {
-        return; /* as above */
-    }
     step_begin_outage(cluster, "one of two drains is cancelled");
     procedure_begin_drain(cluster, leavers.all[0]);
     procedure_begin_drain(cluster, leavers.all[1]);
@@ -77,6 +73,33 @@ void outage_cancel_one_drain(struct cluster *cluster) {
     cluster_wait(cluster, 1);
     come_back(cluster, leavers.all[1]);
     cluster_wait(cluster, WITHDRAWAL_PERIODS);
+}
+
+static void pause_briefly(struct cluster *cluster) {
+    step_wait_up_to(cluster, chance(&cluster->random, 50) ? 0 : STAGGER_PERIODS);
+}
+
+void outage_overlap_changes(struct cluster *cluster) {
+    struct random *random = &cluster->random;
+    const uint32_t members = cluster_side(cluster, 0).count;
+    const uint32_t drains =
+        between(random, 0, min_of(members - STORE_REPLICAS, (uint32_t)CHANGES_MAX));
+    struct servers leavers = some_members(cluster, drains, NULL);
+    uint32_t joins = between(random, drains < 2 ? 2 - drains : 0, CHANGES_MAX);
+    step_begin_outage(cluster, "joins and drains overlap");
+    for (uint32_t begun = 0; begun < leavers.count || joins > 0; pause_briefly(cluster)) {
+        if (between(random, 1, leavers.count - begun + joins) <= joins) {
+            (void)act_add(cluster, ROLE_PLAIN, emptiest_zone(cluster, ROLE_PLAIN), 0);
+            joins--;
+        } else {
+            procedure_begin_drain(cluster, leavers.all[begun++]);
+        }
+    }
+    shuffle(random, &leavers);
+    for (uint32_t i = 0; i < leavers.count; i++) {
+        (chance(random, 25) ? come_back : procedure_finish_drain)(cluster, leavers.all[i]);
+        pause_briefly(cluster);
+    }
 }
 
 void outage_hang_disk(struct cluster *cluster) {

@@ -239,6 +239,7 @@ static const struct outage {
                {outage_grow_minority, 2, 3, OUTAGE_MEMBERS_MAX},
                {outage_depart_together, 6, 3, OUTAGE_MEMBERS_MAX},
                {outage_cancel_one_drain, 4, 5, OUTAGE_MEMBERS_MAX},
+               {outage_overlap_changes, 20, 3, OUTAGE_MEMBERS_MAX - 1},
                {outage_hang_disk, 3, 3, CLUSTER_MEMBERS_MAX},
                {outage_roll_back, 6, 3, CLUSTER_MEMBERS_MAX},
                {outage_rename_disk, 4, 4, OUTAGE_MEMBERS_MAX},
