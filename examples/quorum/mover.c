@@ -8,7 +8,7 @@
 
 enum { RETRY_MS = 100 };
 /* Under the storage policy, a range rarely moves back. A large cluster should keep the default,
- * with which a restart causes less gossip. */
+ * because tombstones are safe only while gossip takes less time than this. */
 enum { KEEP_MS = 5000 };
 
 struct henge_transfers *mover_create_transfers(const struct store *store) {

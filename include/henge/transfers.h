@@ -93,7 +93,7 @@ struct henge_transfers_options {
     uint32_t settle_ms;
     /* 1..86400000 (60000). How long a range stays stored after its owners have fetched it. Raise it
      * if ranges often move back after a longer time, so that there is little to copy then. With
-     * has_quorum_writes, a value below 15000 on any member makes restarts cost more gossip. */
+     * has_quorum_writes, it must exceed the time that gossip takes to reach all members. */
     uint32_t keep_ms;
     const char *role; /* only members of this role store data: one of ring.roles. NULL: all do */
     /* The store holds no keys at this moment, so it needs no data_dir. Otherwise, unless data_dir

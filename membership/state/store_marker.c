@@ -25,7 +25,9 @@ enum {
 };
 enum { STATE_STANDING = 7, STATE_COVERED = 1 << 3, STATE_TIDY = 1 << 4, STATE_RESTORED = 1 << 16 };
 enum { STATE_NEWCOMER = 1 << 17, STATE_AWAITS_DISK = 1 << 18 };
-enum { STATE_HASTE_SHIFT = 5, STATE_CHECKS_SHIFT = 8 };
+/* These bits make a member of 0.8.0 advertise every fetch, as this release does. */
+enum { STATE_ADVERTISE_ALL = 7 << 5 };
+enum { STATE_CHECKS_SHIFT = 8 };
 
 /* A code is a small floating-point number. 1 stands for 0, and 255 for 7/8 and more. */
 enum { SHARE_NONE = 1, SHARE_STEPS = 4 /* per power of two */ };
@@ -64,8 +66,7 @@ void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]
                                (marker->is_restored ? STATE_RESTORED : 0U) |
                                (marker->is_newcomer ? STATE_NEWCOMER : 0U) |
                                (marker->awaits_disk ? STATE_AWAITS_DISK : 0U) |
-                               (unsigned)marker->haste << STATE_HASTE_SHIFT |
-                               (unsigned)marker->checks << STATE_CHECKS_SHIFT;
+                               STATE_ADVERTISE_ALL | (unsigned)marker->checks << STATE_CHECKS_SHIFT;
         (void)snprintf(text_out + used, STORE_MARKER_BYTES - (size_t)used,
                        " %" PRIx32 " %x %" PRIx64 " %x", marker->blocker, marker->missing,
                        marker->disk, state);
@@ -129,7 +130,6 @@ bool marker_read(const char *text, struct marker *marker_out) {
         marker_out->is_covered = (fields[STATE] & STATE_COVERED) != 0;
         marker_out->is_tidy = (fields[STATE] & STATE_TIDY) != 0;
         marker_out->is_restored = (fields[STATE] & STATE_RESTORED) != 0;
-        marker_out->haste = (uint8_t)(fields[STATE] >> STATE_HASTE_SHIFT & MARKER_HASTE_MAX);
         marker_out->extent = (uint32_t)fields[EXTENT];
         marker_out->checks = (uint8_t)(fields[STATE] >> STATE_CHECKS_SHIFT);
     }

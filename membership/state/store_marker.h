@@ -6,7 +6,7 @@
  *                      [/ORIGIN[*] [UNAVAILABLE]]
  *
  * The fields are hexadecimal numbers, and struct marker describes them. STATE has `standing` in
- * bits 0 to 2, `is_covered` in bit 3, `is_tidy` in bit 4, `haste` in bits 5 to 7, `checks` in bits
+ * bits 0 to 2, `is_covered` in bit 3, `is_tidy` in bit 4, ones in bits 5 to 7, `checks` in bits
  * 8 to 15, `is_restored` in bit 16, `is_newcomer` in bit 17, and `awaits_disk` in bit 18. If DISK
  * is 0, it has only the last two. A marker without ORIGIN, as in an old saved list of owners, has
  * ORIGIN_UNNAMED. The asterisk stands for `is_established`.
@@ -26,8 +26,7 @@ enum {
     STORE_MARKER_KEY_BYTES = 15,
     STORE_MARKER_BYTES = 108,
     STORE_ARRIVED_BYTES = 17,
-    MARKER_NO_MAJORITY = UINT8_MAX, /* see `missing` */
-    MARKER_HASTE_MAX = 7
+    MARKER_NO_MAJORITY = UINT8_MAX /* see `missing` */
 };
 
 /* Values of `origin` (services/transfers/origin.h). */
@@ -75,7 +74,6 @@ struct marker {
     bool is_covered, is_restored;
     bool is_tidy;    /* see services/transfers/tidiness.c */
     uint32_t extent; /* unless it is tidy: see marker_extent */
-    uint8_t haste;   /* how often the default keep_ms must be halved not to exceed its own */
     uint8_t checks;  /* changes whenever it becomes TRUSTED */
 };
 

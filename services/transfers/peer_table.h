@@ -73,8 +73,6 @@ struct store_peer {
     struct peer_disk disk;
     struct testimony testimony;
     uint64_t confirmed_round; /* retirement.c: the last attempt that it has confirmed */
-    bool was_untidy;          /* tidiness.c: at the last survey */
-    uint64_t excuses_ns;      /* tidiness.c: until when a handoff from it need not be advertised */
     struct {
         uint64_t since_ns; /* TIME_NEVER: it is not */
         uint32_t lifetime;

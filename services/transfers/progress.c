@@ -234,7 +234,6 @@ static uint64_t next_time(const struct henge_transfers *transfers, bool is_soon)
                               transfers->rings.fingerprint_ns + own_marker_delay_ns(transfers),
                               transfers->release.clear_ns + CLEAR_SPREADS_NS,
                               transfers->inquiries.retry_ns,
-                              transfers->tidiness.next_ns,
                               own_marker_digest_ns(transfers),
                               transfers->release.calm_ns == TIME_NEVER
                                   ? TIME_NEVER

@@ -236,9 +236,6 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     const bool was_readable = peer_is_readable(peer), was_void = peer_is_void(peer);
     const bool was_refilling = peer_is_refilling(peer), was_unfilled = peer_is_unfilled(peer);
     peer_table_touch(&transfers->peers, peer);
-    if (peer->marker.haste > 0 && (has_restarted || has_new_store || marker == NULL)) {
-        peer_table_touch_all(&transfers->peers); /* the highest haste may fall */
-    }
     if (has_restarted || has_new_store || (peer->is_up && !is_up)) {
         interrupt(transfers, peer);
     } else if (peer->is_up != is_up || was_paired != (marker != NULL)) {
@@ -397,17 +394,14 @@ static void evaluate_peers(struct henge_transfers *transfers, bool is_full) {
     struct peer_table *peers = &transfers->peers;
     uint32_t known = 0, reachable = 0, out = 0;
     const struct store_peer *oldest_out = NULL;
-    const uint32_t haste = transfers->roster.haste; /* no quiet peer has more */
     bool is_covered = transfers->disk.is_covered;
     transfers->roster.has_outsiders = false;
     transfers->roster.foreign_origin = ORIGIN_NONE;
     transfers->roster.holders_missing = 0;
-    transfers->roster.haste = 0;
     for (uint32_t i = peers->count; i-- > 0;) {
         if (!is_full && !peer_table_is_busy(peers, i)) {
             known++;
             reachable++;
-            transfers->roster.haste = max_of(transfers->roster.haste, haste);
             continue;
         }
         struct store_peer *peer = peers->all[i];
@@ -423,9 +417,6 @@ static void evaluate_peers(struct henge_transfers *transfers, bool is_full) {
         is_covered &= !is_known || !peer->disk.is_uncovered;
         reachable += is_known && peer->is_up && !peer->is_suspect;
         transfers->roster.holders_missing += is_known && !peer->is_up && !peer_is_in_a_ring(peer);
-        if (peer->is_up) {
-            transfers->roster.haste = max_of(transfers->roster.haste, (uint32_t)peer->marker.haste);
-        }
         transfers->roster.has_outsiders |=
             peer_is_paired(peer) && !peer->is_in_ring[HENGE_RING_CURRENT];
         if (peer->is_out && !peer_is_in_a_ring(peer)) {
@@ -434,9 +425,6 @@ static void evaluate_peers(struct henge_transfers *transfers, bool is_full) {
             oldest_out =
                 oldest_out == NULL || peer->seen_ns < oldest_out->seen_ns ? peer : oldest_out;
         }
-    }
-    if (transfers->roster.haste > haste) {
-        peer_table_touch_all(peers); /* their excuses end earlier (tidiness.c) */
     }
     peer_table_prune_holders(peers);
     if (out > OUT_MAX) {

@@ -32,7 +32,6 @@ static bool is_ready(const struct henge_transfers *transfers, const struct store
             peer->marker.is_tidy && !peer_is_owed(peer) && peer->source.wanted.count == 0);
 }
 
-/* The others keep quiet while this store's marker objects, so that marker counts here too. */
 bool settled_waits_for(const struct henge_transfers *transfers, const struct store_peer *peer) {
     return !is_confined(peer) || (peer == transfers->self ? !tidiness_has_only_own_ranges(transfers)
                                                           : peer_is_outstanding(peer));

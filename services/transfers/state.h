@@ -90,7 +90,6 @@ struct roster {
     _Atomic bool sees_majority;
     uint64_t foreign_origin;  /* of a member of another store that is up (origin.h), or 0 */
     uint32_t holders_missing; /* those that are down, and in neither ring */
-    uint32_t haste;           /* the highest in the markers of the stores that are up */
 };
 
 /* creation.c */
@@ -213,9 +212,6 @@ struct rings {
 /* tidiness.c */
 struct tidiness {
     uint64_t tidy_ns; /* since when it is tidy; TIME_NEVER: it is not */
-    uint64_t fetches_ns, debts_ns, outstanding_ns; /* from when the marker has to show these */
-    uint64_t next_ns;                              /* the first of those times that matters */
-    uint64_t excuses_ns; /* that of the peers that were untidy at the last survey */
 };
 
 /* settled.c */

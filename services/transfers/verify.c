@@ -58,7 +58,6 @@ static void verify_scan(const struct henge_transfers *transfers) {
         if (peer != NULL && peer_is_quiet(transfers, peer)) {
             ASSERT(peer->generation == record->held_generation);
             ASSERT(peer->payload_version == record->payload_version);
-            ASSERT(peer->marker.haste <= transfers->roster.haste);
         }
     }
     henge_reader_end(transfers->reader);

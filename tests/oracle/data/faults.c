@@ -109,8 +109,8 @@ static void thin_links(struct member *) {
           seconds(world.network_heals_ms));
 }
 
-/* The manual assumes that gossip takes less than a quarter of keep_ms, and only the default leaves
- * time for a delay. */
+/* The manual assumes that gossip takes less than keep_ms, and only the default leaves time for a
+ * delay. */
 static void delay_gossip(struct member *) {
     if (world.parameters.keep_ms == 0) {
         world.fleet.links.gossip_delay_ms = draw_between(DICE_SCHEDULE, 200, 2000);

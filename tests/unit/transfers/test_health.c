@@ -136,7 +136,6 @@ Test(marker, shortest_and_longest_markers_are_read) {
     longest.replicas = 8;
     longest.percent = 100;
     longest.standing = STANDING_TRUSTED;
-    longest.haste = MARKER_HASTE_MAX;
     struct marker read;
     char text[STORE_MARKER_BYTES];
     cr_assert(marker_read("0 0 1 0000abcd 0", &read));
@@ -151,7 +150,7 @@ Test(marker, shortest_and_longest_markers_are_read) {
     cr_expect(read.origin == UINT64_MAX && read.is_established && read.unavailable == UINT8_MAX);
     cr_expect_eq(read.missing, MARKER_NO_MAJORITY);
     cr_expect(read.disk == UINT64_MAX && read.standing == STANDING_TRUSTED &&
-              read.checks == UINT8_MAX && read.haste == MARKER_HASTE_MAX);
+              read.checks == UINT8_MAX);
     cr_expect(read.is_covered && read.is_restored && read.is_tidy && read.extent == UINT32_MAX);
 }
 

@@ -321,7 +321,7 @@ Test(old_disks, a_range_is_settled_only_while_its_owners_are_up) {
     start_with_disk(LAST, 0);
     stores[LAST][0].is_stuck = true; /* its repair stays in flight */
     run(20 * SECOND);
-    cr_expect_eq(settled_share(0), share);
+    cr_expect_leq(settled_share(0), share);
 }
 
 Test(old_disks, nothing_is_settled_while_a_former_owner_has_data) {
