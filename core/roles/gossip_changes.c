@@ -26,15 +26,12 @@ static enum henge_status evict_member(const struct control *control, uint64_t no
     return membership_evict_forgotten(membership, hash64_text(control->member_name), now_ns);
 }
 
-/* Stores keep waiting for a member that holds data after it has left or is no longer listed. */
+/* A store may be waiting for a member that the table no longer lists, or for a later run of it than
+ * the node had saved when it crashed. The command covers those too. */
 static enum henge_status evict(const struct control *control, uint64_t now_ns) {
-    const bool is_listed = membership_find(control->node->gossip->membership,
-                                           hash64_text(control->member_name)) != UINT32_MAX;
     const enum henge_status status = evict_member(control, now_ns);
-    /* Stores learn of the eviction of a listed member from its change in the table. */
-    const bool is_unannounced = status == HENGE_NOT_FOUND || (status == HENGE_OK && !is_listed);
-    return is_unannounced && store_links_evict(control->node, control->member_name) ? HENGE_OK
-                                                                                    : status;
+    const bool is_valid = status == HENGE_OK || status == HENGE_NOT_FOUND;
+    return is_valid && store_links_evict(control->node, control->member_name) ? HENGE_OK : status;
 }
 
 static enum henge_status install_ring(struct control *control, uint64_t now_ns) {

@@ -161,7 +161,7 @@ def check_lost_majority(members):
     survivor.kill()
     lost[0].kill()
     survivor.start()
-    until(lambda: survivor.henge("info").returncode and "the survivor does not answer")
+    until(lambda: request(survivor.host, "GET", "key")[0] != 503 and "the survivor has no store")
     for member in lost:
         until(lambda: (done := survivor.henge("evict", "--yes", member.name)).returncode
               and done.stderr)

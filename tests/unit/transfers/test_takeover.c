@@ -314,6 +314,26 @@ Test(takeover, nor_does_a_restored_disk) {
     expect_wait_for_disk(2, 3);
 }
 
+/* The store has saved the restarts of the others, but the node has not. */
+Test(takeover, an_eviction_applies_to_a_run_that_only_the_store_remembers) {
+    form(3);
+    for (int i = 1; i < 3; i++) {
+        stores_stop(i);
+        start_with_disk(i, 0);
+    }
+    stores_run(5 * SECOND);
+    crash(0);
+    stores_stop(1);
+    stores_stop(2);
+    start_with_disk(0, -1);
+    run(2 * SECOND);
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h1"), HENGE_OK);
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h2"), HENGE_OK);
+    start_unmounted(1, 0);
+    start_unmounted(2, 0);
+    expect_all_complete(3);
+}
+
 /* h2 keeps its disk. */
 static void lose_two_of_three() {
     form(3);
