@@ -91,7 +91,8 @@ Test(mixed_stores, former_servers_of_the_older_release_form_no_second_majority) 
     cr_assert_eq(mixed_with_majority(), remaining);
 }
 
-/* Returns the hosts that still settle ranges while the repair of a restarted one is stuck. */
+/* Returns the hosts that still settle ranges while the repair of a restarted one is stuck. All of
+ * them owe it a handoff, which both releases must announce. */
 static unsigned restart_and_stall(int host) {
     mixed_crash(HOST(host));
     mixed_stall_fetches(HOST(host));
@@ -110,9 +111,9 @@ Test(mixed_stores, both_releases_pause_and_resume_the_collection_of_tombstones) 
     form_and_upgrade(all, upgraded, 5);
     mixed_run(2 * MINUTE);
     cr_assert_eq(mixed_with_settled_range(), all);
-    cr_expect_eq(restart_and_stall(1), all & ~HOST(1));
+    cr_expect_eq(restart_and_stall(1), 0);
     cr_expect_eq(mixed_with_settled_range(), all);
-    cr_expect_eq(restart_and_stall(4), all & ~HOST(4));
+    cr_expect_eq(restart_and_stall(4), 0);
     cr_expect_eq(mixed_with_settled_range(), all);
 }
 
