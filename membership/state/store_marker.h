@@ -8,7 +8,7 @@
  * The fields are hexadecimal numbers, and struct marker describes them. STATE has `standing` in
  * bits 0 to 2, `is_covered` in bit 3, `is_tidy` in bit 4, ones in bits 5 to 7, `checks` in bits
  * 8 to 15, `is_restored` in bit 16, `is_newcomer` in bit 17, and `awaits_disk` in bit 18. If DISK
- * is 0, it has only the last two. A marker without ORIGIN, as in an old saved list of owners, has
+ * is 0, only the last two count. A marker without ORIGIN, as in an old saved list of owners, has
  * ORIGIN_UNNAMED. The asterisk stands for `is_established`.
  *
  * Markers pace joins, drains and restarts. They are never evidence for a DELETE, because a digest

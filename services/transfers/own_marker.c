@@ -100,11 +100,17 @@ uint64_t own_marker_digest_ns(const struct henge_transfers *transfers) {
            (may_wait ? min_of(transfers->settle_ns, DIGEST_PAUSE_NS) : 0);
 }
 
+/* A joiner that has to wait withholds its claim, so that the other joiners wait too. */
+static bool claims_next_ranges(struct henge_transfers *transfers) {
+    return holdings_have_next(&transfers->holdings) && !disk_is_refilling(&transfers->disk) &&
+           ownership_find_obstacle(transfers) == nullptr;
+}
+
 /* Returns what to announce instead of `announced`, given the value that stands for the next ring. A
  * ring can change back, so a claim that has become false is withdrawn immediately. */
-static uint64_t choose(const struct henge_transfers *transfers, uint64_t announced, uint64_t next,
+static uint64_t choose(struct henge_transfers *transfers, uint64_t announced, uint64_t next,
                        uint64_t due_ns) {
-    if (!holdings_have_next(&transfers->holdings) || disk_is_refilling(&transfers->disk)) {
+    if (!claims_next_ranges(transfers)) {
         return announced == next ? 0 : announced;
     }
     const bool is_due = transfers->now_ns >= due_ns;

@@ -369,3 +369,46 @@ bool ownership_take(struct henge_transfers *transfers, const struct store_rings 
     transfers->rings.number = rings->number;
     return true;
 }
+
+static bool is_draining(const struct store_peer *peer) {
+    return peer->state == HENGE_RING_DRAINING && peer->is_in_ring[HENGE_RING_CURRENT];
+}
+
+struct obstacle_search {
+    const struct store_peer **found;
+};
+
+/* Ends the walk at the first obstacle. */
+static bool lacks_obstacle(struct henge_transfers *transfers, const void *context,
+                           struct range *piece) {
+    const struct obstacle_search *search = context;
+    const struct owner_peers current = owners_of(transfers, HENGE_RING_CURRENT, piece);
+    const struct owner_peers next = owners_of(transfers, HENGE_RING_NEXT, piece);
+    bool has_drain = false;
+    for (uint32_t i = 0; i < current.count; i++) {
+        has_drain |= is_draining(current.all[i]);
+    }
+    for (uint32_t i = 0; has_drain && i < next.count; i++) {
+        if (!next.all[i]->is_up) {
+            *search->found = next.all[i];
+            return false;
+        }
+    }
+    return true;
+}
+
+const struct store_peer *ownership_find_obstacle(struct henge_transfers *transfers) {
+    const struct store_peer *obstacle = nullptr;
+    const struct obstacle_search search = {&obstacle};
+    if (transfers->self->is_in_ring[HENGE_RING_CURRENT] || !may_use_quorums(transfers)) {
+        return nullptr;
+    }
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
+        if (is_draining(peer)) {
+            (void)for_each_piece(transfers, &transfers->holdings.owns[HENGE_RING_NEXT],
+                                 lacks_obstacle, &search);
+            break;
+        }
+    }
+    return obstacle;
+}

@@ -63,7 +63,11 @@ static void report_state(struct henge_transfers *transfers) {
         !holdings_have_next(&transfers->holdings)) {
         return;
     }
-    if (write_names(transfers, delays_member, names) == 0) {
+    const struct store_peer *obstacle = ownership_find_obstacle(transfers);
+    if (obstacle != nullptr) {
+        reason = "a drain in its ranges waits for a member that is down; restart or evict ";
+        (void)snprintf(names, sizeof(names), "%s", obstacle->name);
+    } else if (write_names(transfers, delays_member, names) == 0) {
         if (is_joining) {
             return;
         }
@@ -163,12 +167,25 @@ static bool unsettles(const struct henge_transfers *transfers, const struct stor
     return settled_waits_for(transfers, peer) && !peer->is_up;
 }
 
+/* So is a member that has yet to fetch a handoff, because all that owe it one are untidy. */
+static bool is_owed(const struct henge_transfers *, const struct store_peer *peer) {
+    return peer_is_in_a_ring(peer) && peer_is_owed(peer);
+}
+
+static bool is_untidy(const struct henge_transfers *, const struct store_peer *peer) {
+    return peer_is_in_a_ring(peer) && !peer->marker.is_tidy;
+}
+
 static void report_unsettled(struct henge_transfers *transfers) {
     char names[NAMES_BYTES];
-    const bool is_paused = transfers->disk.id != 0 && transfers->settling.calm_ns == TIME_NEVER;
+    const struct settling *settling = &transfers->settling;
+    const bool has_none = settling->ranges.count == 0 && transfers->holdings.complete.count > 0;
+    const bool is_paused = transfers->disk.id != 0 && (settling->calm_ns == TIME_NEVER || has_none);
     if (is_due(transfers, is_paused, UNSETTLED_NS, &transfers->reports.unsettled_ns) &&
         (write_names(transfers, unsettles, names) > 0 ||
-         write_names(transfers, settled_waits_for, names) > 0)) {
+         write_names(transfers, settled_waits_for, names) > 0 ||
+         write_names(transfers, is_owed, names) > 0 ||
+         write_names(transfers, is_untidy, names) > 0)) {
         log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: no tombstones can be dropped, because these members are moving data or may "
                   "bring back old keys: %s. Restart or evict those that are down",

@@ -309,7 +309,8 @@ struct henge_transfers {
     uint32_t sources_needed; /* complete copies that together have every acknowledged write */
     uint64_t settle_ns;
     bool has_quorum_writes, maintains_arrived;
-    bool is_open; /* henge_transfers_create has succeeded */
+    bool has_storage_policy; /* when the store was created; a reload may change the setting */
+    bool is_open;            /* henge_transfers_create has succeeded */
 
     uint64_t now_ns;             /* progress.c: of the last poll */
     struct store_notes outgoing; /* outgoing.c fills it, and the node empties it */

@@ -209,6 +209,8 @@ enum henge_status henge_transfers_create(struct henge_node *node,
         transfers->fetches_max = options.fetches_max;
         transfers->has_quorum_writes = options.has_quorum_writes;
         transfers->maintains_arrived = options.maintains_arrived;
+        transfers->has_storage_policy =
+            transfers->env->config->ring_policy == HENGE_RING_POLICY_STORAGE;
         transfers->settle_ns = options.settle_ms * NS_PER_MS;
         transfers->holdings = holdings_of(&transfers->memory, &transfers->schedule);
         transfers->disk = disk_of(&transfers->memory, &transfers->schedule);

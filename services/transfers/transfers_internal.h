@@ -122,9 +122,7 @@ bool for_each_piece(struct henge_transfers *transfers, const struct ranges *set,
  * engine may use quorums without declaring them. They need the storage policy, and with up to two
  * replicas a quorum is all owners. */
 static inline bool may_use_quorums(const struct henge_transfers *transfers) {
-    return transfers->disk.id != 0 ||
-           (transfers->replicas > 2 &&
-            transfers->env->config->ring_policy == HENGE_RING_POLICY_STORAGE);
+    return transfers->disk.id != 0 || (transfers->replicas > 2 && transfers->has_storage_policy);
 }
 
 /* A write needs a quorum of each ring, so it can miss a pending owner and a leaving one. The copies
@@ -419,6 +417,10 @@ bool ownership_restore(struct henge_transfers *transfers, struct henge_ring *cur
 /* Takes a pair of rings from the link. After a failure, call it again with the same pair. */
 bool ownership_take(struct henge_transfers *transfers, const struct store_rings *rings,
                     bool is_new);
+/* Returns a dead server that holds up a drain in a range that this joiner is to take over, or
+ * nullptr. The joiner would own that range provisionally until the server's removal, and would then
+ * need its copy to fetch it again. So it waits. */
+const struct store_peer *ownership_find_obstacle(struct henge_transfers *transfers);
 
 /* Returns whether a poll has taken a pair of rings. */
 static inline bool ownership_has_begun(const struct henge_transfers *transfers) {

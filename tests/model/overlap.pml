@@ -10,9 +10,9 @@
  * restarts or is removed, and no joiner is taken for dead. Handoffs are left out, so reads do not
  * depend on them.
  *
- * A step is *spreading* until all members have heard of it. Any number of joins and drains may
- * start together. docs/quorums.md makes these assumptions about the other steps, and the last three
- * mutants are the counterexamples without them:
+ * A step is *spreading* until all members have heard of it. The starts of joins and drains may
+ * race each other. docs/quorums.md makes these assumptions about the other steps, which nothing
+ * enforces, and the last three mutants are the counterexamples without them:
  *
  *   1. A joiner's activation does not spread at the same time as the start of a join or a drain.
  *   2. If a drain is cancelled, only steps of one kind spread at a time: starts, activations, exits

@@ -131,6 +131,36 @@ static void stagger_joins_with_a_dead_server(void) {
 
 IN_BOTH_MODES(staggered_joins_with_a_dead_server_cost_no_quorum, stagger_joins_with_a_dead_server)
 
+static void note_obstacle(void *is_logged, enum henge_log_level, const char *line) {
+    *(bool *)is_logged |= strstr(line, "is down; restart or evict h4") != nullptr;
+}
+
+/* The removal changes the next owners, so joiners that had not waited for it would fetch again. */
+static void join_and_drain_with_a_dead_server(void) {
+    static bool is_logged;
+    static const struct henge_log log = {.size_bytes = sizeof(log),
+                                         .context = &is_logged,
+                                         .level = HENGE_LOG_WARN,
+                                         .write = note_obstacle};
+    set_removal_delay(120 * SECOND);
+    form(MEMBERS);
+    stores_stop(FAULTY);
+    run(30 * SECOND);
+    set_state(1, HENGE_RING_DRAINING);
+    hosts[JOINER].log = &log;
+    start_empty(JOINER, 0);
+    start_empty(SECOND_JOINER, 0);
+    run_with_quorums(75 * SECOND);
+    cr_expect(is_logged && !is_in_current_ring(JOINER) && !is_in_current_ring(SECOND_JOINER));
+    run(120 * SECOND);
+    cr_expect(is_in_current_ring(JOINER) && is_in_current_ring(SECOND_JOINER));
+    cr_expect(stores[1][0].is_drained);
+    cr_expect(has_all_quorums());
+}
+
+IN_BOTH_MODES(joiners_wait_for_a_drain_that_waits_for_a_dead_server,
+              join_and_drain_with_a_dead_server)
+
 static bool avoids_broken_link(struct host_datagram *datagram) {
     return !(datagram->from == JOINER && datagram->to == FAULTY) &&
            !(datagram->from == FAULTY && datagram->to == JOINER);

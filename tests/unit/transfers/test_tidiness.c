@@ -220,3 +220,21 @@ Test(tidiness, a_founder_does_not_gossip_for_each_choice_of_tokens) {
         cr_expect_eq(updates_of(i), 1, "h%d: %u", i, updates_of(i));
     }
 }
+
+static void note_pause(void *is_logged, enum henge_log_level, const char *line) {
+    *(bool *)is_logged |= strstr(line, "may bring back old keys: h3. Restart") != nullptr;
+}
+
+Test(tidiness, the_log_names_a_member_whose_repair_has_paused_all_ranges_for_an_hour) {
+    static bool is_logged;
+    static const struct henge_log log = {.size_bytes = sizeof(log),
+                                         .context = &is_logged,
+                                         .level = HENGE_LOG_WARN,
+                                         .write = note_pause};
+    hosts[0].log = &log;
+    form(4);
+    restart(3, 0);
+    stores[3][0].is_stuck = true;
+    run(3700 * SECOND);
+    cr_expect(is_logged);
+}
