@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """quorum_upgrade.py BUILD COMMIT: a store of that release's examples/quorum is upgraded member by
-member under load. On the way, a server joins, and three disks are lost: under that release, under
-this one, and in a member's upgrade. No command changes anything, only the join moves keys, no read
-misses an acknowledged write or returns a deleted key, and in the end each key has three copies."""
+member under load. On the way, a server joins, another drains, and three disks are lost: under that
+release, under this one, and in a member's upgrade. Only the join and the drain move keys, no read
+misses an acknowledged write or returns a deleted key, and in the end each key has three copies and
+the tombstones are gone."""
 import json
 import os
 import shutil
@@ -34,6 +35,12 @@ def join(members, program):
     added.start()
     added.await_ready()
     members.append(added)
+
+
+def drain(members, member):
+    member.command("drain")
+    member.await_exit()
+    members.remove(member)
 
 
 def lose_disk(members, member):
@@ -71,13 +78,13 @@ def main():
     clients.each(Client.fill)
     first, second, third, fourth = members
     for step, argument in ((upgrade, [first]), (lose_disk, first), (join, NEW), (lose_disk, fourth),
-                           (lose_disk_in_upgrade, second), (upgrade, [third, fourth]),
+                           (lose_disk_in_upgrade, second), (drain, third), (upgrade, [fourth]),
                            (restart_all, None)):
         before = ring_of(members)
         with clients.load(step.__name__):
             step(members, argument)
             settle(members)
-        assert (ring_of(members) == before) == (step is not join), step.__name__
+        assert (ring_of(members) == before) == (step not in (join, drain)), step.__name__
     await_three_copies(members, clients)
     assert "already exists" in members[-1].henge("init").stderr
     assert not any("began separately" in member.log() for member in members)
