@@ -9,6 +9,8 @@
  *   - at most a quarter of the ring's owners have been dead, not counting replaced ones.
  *
  * So the delay starts again when an outage ends, which gives its last members time to return.
+ * A removal also waits for an activation to spread, because joiners become ACTIVE together, and one
+ * that saw a removal in between would fetch its ranges again.
  * removal_plan.h then decides how many can go. Gossip thread only. */
 #ifndef MEMBERSHIP_OWNERS_OWNER_REMOVALS_H
 #define MEMBERSHIP_OWNERS_OWNER_REMOVALS_H
@@ -19,6 +21,8 @@
 struct owner_removals {
     uint64_t review_ns;       /* the earliest time for the next review */
     uint64_t outage_ns;       /* when too many owners were last dead, or 0 */
+    uint64_t joined_ns;       /* until when the end of a join may be spreading */
+    uint32_t joining;         /* the number of JOINING members at the last step */
     uint64_t planned;         /* identifies the members for which the last plan was empty */
     enum removal_limit limit; /* what keeps an overdue owner in the ring */
 };

@@ -65,7 +65,8 @@ static void report_state(struct henge_transfers *transfers) {
     }
     const struct store_peer *obstacle = ownership_find_obstacle(transfers);
     if (obstacle != nullptr) {
-        reason = "a drain in its ranges waits for a member that is down; restart or evict ";
+        reason = "a drain in its ranges is held up until this dead member is restarted, removed or "
+                 "evicted: ";
         (void)snprintf(names, sizeof(names), "%s", obstacle->name);
     } else if (write_names(transfers, delays_member, names) == 0) {
         if (is_joining) {
@@ -167,9 +168,9 @@ static bool unsettles(const struct henge_transfers *transfers, const struct stor
     return settled_waits_for(transfers, peer) && !peer->is_up;
 }
 
-/* So is a member that has yet to fetch a handoff, because all that owe it one are untidy. */
-static bool is_owed(const struct henge_transfers *, const struct store_peer *peer) {
-    return peer_is_in_a_ring(peer) && peer_is_owed(peer);
+/* So is a member that has yet to fetch, because all that owe it a handoff are untidy. */
+static bool lacks_data(const struct henge_transfers *, const struct store_peer *peer) {
+    return peer_is_in_a_ring(peer) && (peer_is_owed(peer) || peer->marker.percent < 100);
 }
 
 static bool is_untidy(const struct henge_transfers *, const struct store_peer *peer) {
@@ -184,7 +185,7 @@ static void report_unsettled(struct henge_transfers *transfers) {
     if (is_due(transfers, is_paused, UNSETTLED_NS, &transfers->reports.unsettled_ns) &&
         (write_names(transfers, unsettles, names) > 0 ||
          write_names(transfers, settled_waits_for, names) > 0 ||
-         write_names(transfers, is_owed, names) > 0 ||
+         write_names(transfers, lacks_data, names) > 0 ||
          write_names(transfers, is_untidy, names) > 0)) {
         log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: no tombstones can be dropped, because these members are moving data or may "

@@ -132,7 +132,7 @@ static void stagger_joins_with_a_dead_server(void) {
 IN_BOTH_MODES(staggered_joins_with_a_dead_server_cost_no_quorum, stagger_joins_with_a_dead_server)
 
 static void note_obstacle(void *is_logged, enum henge_log_level, const char *line) {
-    *(bool *)is_logged |= strstr(line, "is down; restart or evict h4") != nullptr;
+    *(bool *)is_logged |= strstr(line, "is restarted, removed or evicted: h4") != nullptr;
 }
 
 /* The removal changes the next owners, so joiners that had not waited for it would fetch again. */
@@ -160,6 +160,42 @@ static void join_and_drain_with_a_dead_server(void) {
 
 IN_BOTH_MODES(joiners_wait_for_a_drain_that_waits_for_a_dead_server,
               join_and_drain_with_a_dead_server)
+
+/* Too few servers would remain, so the removal is overdue when the first joiner becomes ACTIVE. */
+static void join_before_an_overdue_removal(uint64_t phase_ms) {
+    set_removal_delay(20 * SECOND);
+    form(3);
+    stores_stop(2);
+    run(60 * SECOND);
+    for (int host = 3; host <= 4; host++) {
+        start_empty(host, 0);
+        stores[host][0].is_stuck = true;
+    }
+    run(30 * SECOND);
+    stores_run(phase_ms);
+    for (int host = 3; host <= 4; host++) {
+        struct henge_transfer_event event;
+        stores[host][0].is_stuck = false;
+        for (uint64_t id = 1; id <= stores[host][0].fetches; id++) {
+            if (henge_transfers_find(stores[host][0].transfers, id, &event) == HENGE_OK) {
+                cr_assert_eq(henge_transfers_arrived(stores[host][0].transfers, id), HENGE_OK);
+            }
+        }
+    }
+    run(60 * SECOND);
+    cr_expect(is_in_current_ring(3) && is_in_current_ring(4));
+    cr_expect_null(condition_of(hosts[0].node, "removals_withheld"));
+    cr_expect(has_all_quorums());
+}
+
+/* The removal is reviewed once in each probe period, so the outcome depends on the phase. */
+Test(overlap, an_overdue_removal_does_not_come_between_two_activations) {
+    join_before_an_overdue_removal(300);
+}
+
+Test(overlap, nor_a_little_later_in_the_period) {
+    join_before_an_overdue_removal(700);
+}
 
 static bool avoids_broken_link(struct host_datagram *datagram) {
     return !(datagram->from == JOINER && datagram->to == FAULTY) &&
