@@ -103,7 +103,7 @@ static void withhold(struct owner_removals *removals, enum removal_limit limit) 
 void owner_removals_step(struct owner_removals *removals, struct node_state *state,
                          uint64_t majority_ns, removal_function *remove, void *context) {
     if (state->table.joining < removals->joining) {
-        removals->joined_ns = state->now_ns + ACTIVATION_PERIODS * state->settings.probe_period_ns;
+        removals->review_ns = state->now_ns + ACTIVATION_PERIODS * state->settings.probe_period_ns;
     }
     removals->joining = state->table.joining;
     if (!node_state_keeps_dead_owners(state) || state->table.statuses[HENGE_DEAD] == 0) {
@@ -132,7 +132,6 @@ void owner_removals_step(struct owner_removals *removals, struct node_state *sta
             max_of(max_of(majority_ns, removals->outage_ns), kept.inherited_ns);
         /* A router may reach both sides of a partition, and suspects may be part of an outage. */
         const bool may_remove = state->now_ns - since_ns >= delay_ns &&
-                                state->now_ns >= removals->joined_ns &&
                                 !owner_removals_may_be_stale(state, majority_ns) &&
                                 (state->table.slots[0].owns_keys || MUTANT(REMOVED_BY_ROUTER)) &&
                                 !are_too_many_down(kept.vacant + live.suspect, owners);

@@ -21,10 +21,9 @@
 struct owner_removals {
     uint64_t review_ns;       /* the earliest time for the next review */
     uint64_t outage_ns;       /* when too many owners were last dead, or 0 */
-    uint64_t joined_ns;       /* until when the end of a join may be spreading */
-    uint32_t joining;         /* the number of JOINING members at the last step */
     uint64_t planned;         /* identifies the members for which the last plan was empty */
     enum removal_limit limit; /* what keeps an overdue owner in the ring */
+    uint32_t joining;         /* the number of JOINING members at the last step */
 };
 
 /* Merges the removal of the kept owner in this slot. */
