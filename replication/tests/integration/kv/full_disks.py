@@ -55,19 +55,26 @@ class Writer:
             del self.values[key]
 
 
-def check_after_failover(client, values):
+def check_after_failover(gateway, values):
     """The first read of a key then rewrites it, and full members pace their writes. On a busy
-    machine, the last reads of a pipeline can therefore time out, which is safe to retry."""
+    machine, the last reads of a pipeline can therefore time out, which is safe to retry.
+
+    Returns the keys that stay unreadable, which is allowed only while a member has missed puts:
+    those may not fit in its reserve."""
     unread = dict(values)
 
     def read():
-        replies = client.pipeline([("get", key) for key in unread])
+        before = len(unread)
+        replies = gateway.ask.pipeline([("get", key) for key in unread])
         for key, reply in zip(list(unread), replies):
             if not str(reply).startswith("-NOREPLICAS"):
                 assert reply == unread.pop(key), (key, str(reply)[:80])
+        if len(unread) == before <= 2 * BURST and "copies_behind" in conditions(gateway):
+            return False
         return unread and f"{len(unread)} keys cannot be read"
 
     until(read)
+    return unread
 
 
 def fill_with_large_values(cluster, disk_bytes):
@@ -100,15 +107,16 @@ def run(cluster, disk_bytes, value_bytes):
     victim.kill()
     until(lambda: victim.name not in conditions(gateway).get("members_down", "")
           and "the member is not down")
-    check_after_failover(gateway.ask, writer.values)
-    writer.delete(keys[5:len(keys) // 2])
+    unread = check_after_failover(gateway, writer.values)
+    deleted = [key for key in keys[:len(keys) // 2] if key not in unread]
+    writer.delete(deleted[5:])
     victim.start()
     cluster.settle()
     # A member can be full again for a moment, while it catches up and reclaims its garbage.
     wanted = len(writer.values) + 4 * BURST
     until(lambda: writer.burst() >= 0 and len(writer.values) < wanted and "puts have not resumed")
     until(lambda: "disks_full" in conditions(gateway) and "the space has not returned")
-    victim.ask.check(writer.values | dict.fromkeys(keys[:len(keys) // 2]))
+    victim.ask.check(writer.values | dict.fromkeys(deleted))
     assert [member.info()["storage_errors"] for member in cluster.members] == [0] * cluster.size
 
 
