@@ -39,7 +39,7 @@
  *                 late the application polls. If it fails with `in_doubt` false, the receiver has
  *                 not executed it and never will. A late reply never completes another request.
  *   Ordering      Messages from one messenger to one service of one member arrive in the order
- *                 sent, even across reconnects, unless they are redirected to another owner.
+ *                 sent, even across reconnects, unless they are redirected or retried.
  *   Backpressure  All buffers are bounded. A full queue returns HENGE_FULL immediately, and
  *                 HENGE_MESSAGE_WRITABLE fires when it has drained.
  *   Failures      When a member dies, leaves or restarts, all requests to it fail as soon as this
@@ -167,7 +167,7 @@ enum henge_message_target {
     HENGE_TO_PRIMARY,
     /* The owner of `hash` that henge_view_locate chooses: the first one that is up. Use it for
      * reads that any owner can serve. If the chosen owner fails before it replies, so does the
-     * request. It is not resent to the next one. */
+     * request. It goes to the next one only with `retries`, and never if it is in doubt. */
     HENGE_TO_LIVE_OWNER
 };
 
@@ -196,6 +196,14 @@ struct henge_message {
      * service of a member has a separate connection and queue. */
     uint64_t service;
     bool has_service;
+    uint8_t padding[7]; /* ignored */
+    /* Requests only: repeat the request after every failure that proves that it was not executed,
+     * until timeout_ms. Each attempt finds the receiver in the current view, and TO_LIVE_OWNER
+     * tries all owners that are up. TO_MEMBER ends when that generation of the member is gone. At
+     * the deadline, the status is that of the last failure. A request in doubt is never repeated.
+     * Later requests may overtake one that is retried. */
+    bool retries;
+    uint8_t reserved[7]; /* 0 */
 };
 
 /* Sends a one-way message. It can be lost if the connection closes, or if it is redirected and the
@@ -224,6 +232,10 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_send(struct henge_messenge
 /* Sends a request. The status codes are those of henge_send, plus HENGE_FULL if requests_max
  * requests are in flight. No HENGE_MESSAGE_WRITABLE follows in that case: retry after the next
  * HENGE_REQUEST_ENDED.
+ *
+ * With `retries`, a full queue and a key without a receiver are retried too, so the call succeeds.
+ * The messenger keeps a copy of the payload, and returns HENGE_FULL as for requests_max while the
+ * copies of more than 320 bytes add up to four times queue_bytes_max.
  *
  * After HENGE_OK, exactly one HENGE_REQUEST_ENDED with this ID follows, unless the request is
  * cancelled. A messenger never reuses an ID. `id_out` may be NULL. [non-blocking] */
@@ -314,11 +326,12 @@ struct henge_message_event {
     /* The result of a REQUEST_ENDED:
      *   HENGE_OK       The payload is the reply.
      *   HENGE_TIMEOUT  No reply arrived in time.
-     *   HENGE_REFUSED  The receiver rejected it, has no messenger that serves the service, or is
-     *                  at connections_max.
+     *   HENGE_REFUSED  The receiver rejected it, has no messenger that serves the
+     *                  service, or is at connections_max.
      *   HENGE_STALE    None of the members tried owns the key in its own ring.
      *   HENGE_GONE     The member died, left or restarted, or the connection closed.
-     *   HENGE_FULL     The redirect was blocked by queue_bytes_max or connections_max. */
+     *   HENGE_FULL     The redirect was blocked by queue_bytes_max or connections_max.
+     * With `retries`, it may also be a status that henge_request would otherwise have returned. */
     enum henge_status status;
     bool in_doubt;       /* failed REQUEST_ENDED: the receiver may have executed it */
     bool is_routed;      /* RECEIVED: addressed to an owner of `hash` */

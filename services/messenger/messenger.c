@@ -12,6 +12,7 @@
  * transport must report broken streams itself. */
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/min_max.h"
 #include "io/transport/reason.h"
 #include "services/messenger/messenger_internal.h"
 #include <errno.h>
@@ -19,6 +20,8 @@
 #include <string.h>
 
 enum { OPTIONS_FIRST_BYTES = CALLER_STRUCT_FIRST_BYTES(struct henge_messenger_options, is_client) };
+
+enum { FULL_QUEUES_MAX = 4 }; /* henge/messenger.h states it */
 
 /* A closed connection stops counting immediately, but keeps its stream for one more poll. */
 enum { CLOSING_STREAMS = 64 };
@@ -42,6 +45,8 @@ static struct messenger_settings settings_of(const struct henge_messenger_option
     settings.message_bytes_max =
         settings.message_bytes_max > 0 ? settings.message_bytes_max : 64u << 20;
     settings.queue_bytes_max = settings.queue_bytes_max > 0 ? settings.queue_bytes_max : 4u << 20;
+    settings.total_bytes_max =
+        min_of(settings.queue_bytes_max, UINT64_MAX / FULL_QUEUES_MAX) * FULL_QUEUES_MAX;
     return settings;
 }
 
@@ -211,6 +216,8 @@ static enum henge_status messenger_create(struct henge_node *node,
     messenger->io = io;
     messenger->memory = memory;
     messenger->settings = settings;
+    messenger->retry_pool =
+        (struct retry_pool){.memory = memory, .large_bytes_max = settings.total_bytes_max};
     messenger->forks = registry_forks();
     messenger->run = seal_run_draw(env->config->verify_members != 0);
     messenger->sink = messenger_sink(messenger);

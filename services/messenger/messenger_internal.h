@@ -9,11 +9,14 @@
  *   sampler.c      walks the connections periodically, and notices those that wait for input
  *   links.c        records what the connections show about the links to members
  *   probes.c       tests the links that have symptoms
- *   sending.c      the public send calls: resolves the target and selects its connection
+ *   sending.c      the public send calls
+ *   retries.c      resends the requests that were not executed
+ *   targets.c      resolves a message's target, and selects its connection
  *   upkeep.c       closes connections that are idle, broken, or whose member is gone
  *   connection.c   the connection lifecycle: connect, accept, retry, close
  *   handshake.c    the exchange of hellos, and session key derivation
  *   requests.c     the requests in flight, their deadlines and completion
+ *   retry.c        the copies of requests that may be resent
  *   outbox.c       packs messages into records, and writes them to the transport
  *   blocks.c       the buffers of outgoing records
  *   backpressure.c reports that a full queue has drained
@@ -47,6 +50,7 @@
 #include "services/messenger/extensions.h"
 #include "services/messenger/limit.h"
 #include "services/messenger/message.h"
+#include "services/messenger/retry.h"
 #include "services/messenger/sampler_state.h"
 #include "services/messenger/send_queue.h"
 #include "core/queues/inbox.h"
@@ -169,13 +173,15 @@ struct request {
     bool in_doubt;            /* once ended */
     uint32_t slot;            /* of the member */
     enum henge_status status; /* once ended */
+    /* NULL between two attempts, and once ended. */
     struct connection *connection;
-    struct list_link link; /* connection.requests, messenger.ended or messenger.free_requests */
+    struct retry *retry;   /* NULL without `retries`, and once ended */
+    struct list_link link; /* connection.requests; messenger.unexecuted, .ended or .free_requests */
     uint64_t block;        /* the first of the connection's blocks that contains it */
     uint32_t offset;       /* in the text of that block */
     enum queue_kind queue;
     void *context;
-    uint64_t deadline_ns;
+    uint64_t deadline_ns; /* between two attempts: the end of the backoff */
     struct list_link due; /* messenger.due or connection.overdue; neither: messenger.deadlines */
     uint64_t input_mark;  /* once overdue: how many bytes had arrived on the connection by then */
 };
@@ -188,6 +194,7 @@ struct messenger_settings {
     uint32_t requests_max;
     uint64_t message_bytes_max;
     uint64_t queue_bytes_max;
+    uint64_t total_bytes_max; /* for all send queues, and again for the copies of large requests */
     uint16_t service;
     uint64_t early_flush_bytes;
     bool is_client;
@@ -251,6 +258,8 @@ struct henge_messenger {
     uint64_t last_id;
     uint64_t wrap_check_id; /* see requests_check_wrap */
     struct list_link free_requests, ended;
+    struct list_link unexecuted; /* requests that the next poll retries */
+    struct retry_pool retry_pool;
     struct list_link due;  /* requests, earliest deadline first */
     struct heap deadlines; /* of the other requests, by index */
 
@@ -478,6 +487,13 @@ struct request *request_find(const struct henge_messenger *messenger, uint32_t n
 void request_abandon(struct henge_messenger *messenger, const struct request *request);
 /* Called when the reply to an abandoned request arrives. */
 void request_answered_late(struct connection *connection, uint32_t number);
+/* Ends a request that has not been executed, unless it may be retried. */
+void request_fail(struct henge_messenger *messenger, struct request *request,
+                  enum henge_status status);
+/* Sets the deadline of a request that has been taken from messenger.unexecuted. Unless it is
+ * attached by then, it returns to that list. */
+void request_schedule(struct henge_messenger *messenger, struct request *request,
+                      uint64_t deadline_ns);
 /* Queues the request's completion event. */
 void request_end(struct henge_messenger *messenger, struct request *request,
                  enum henge_status status, bool in_doubt);
@@ -498,11 +514,23 @@ void message_redirect(struct henge_messenger *messenger, struct connection *sour
                       struct request *request, struct messenger_header header,
                       const char owner[HENGE_NAME_BYTES], const void *payload);
 
-/* sending.c */
+/* retries.c */
+/* Resends, delays or ends each request in messenger.unexecuted. */
+void retries_step(struct henge_messenger *messenger, uint64_t now_ns);
+
+/* targets.c */
+/* Finds the receiver of a message. Returns HENGE_GONE if its key has owners, but none that the
+ * target accepts. */
+enum henge_status target_slot(const struct henge_view *view, const struct henge_message *message,
+                              uint32_t *slot_out);
 /* Finds the connection to a member, or opens one. Call it inside a read-side critical section. */
 enum henge_status connection_to(struct henge_messenger *messenger, const struct henge_view *view,
                                 uint32_t slot, uint64_t generation, uint16_t service,
                                 struct connection **connection_out);
+/* Does both for a valid message, in the current view. */
+enum henge_status target_connection(struct henge_messenger *messenger,
+                                    const struct henge_message *message, uint16_t service,
+                                    struct connection **connection_out);
 /* Backpressure: true from when the queue reaches its limit until connection_drained. */
 static inline bool connection_is_full(const struct henge_messenger *messenger,
                                       struct connection *connection, enum queue_kind kind) {

@@ -18,7 +18,8 @@ static bool has_events(const struct henge_messenger *messenger) {
 static void notify_loop(const struct henge_messenger *messenger) {
     if (messenger->shares_transport &&
         (has_events(messenger) || !list_is_empty(&messenger->unattended) ||
-         !list_is_empty(&messenger->retrying) || !list_is_empty(&messenger->sending))) {
+         !list_is_empty(&messenger->unexecuted) || !list_is_empty(&messenger->retrying) ||
+         !list_is_empty(&messenger->sending))) {
         messenger->io.loop->has_messenger_work = true;
     }
 }
@@ -119,7 +120,8 @@ struct transport_sink messenger_sink(struct henge_messenger *messenger) {
 /* Work that appears during an iteration is left to the next one, which must follow immediately. */
 static bool has_pending_work(const struct henge_messenger *messenger) {
     return has_events(messenger) || inbox_has_work(messenger->inbox) ||
-           !list_is_empty(&messenger->unattended) || !list_is_empty(&messenger->sending);
+           !list_is_empty(&messenger->unattended) || !list_is_empty(&messenger->sending) ||
+           !list_is_empty(&messenger->unexecuted);
 }
 
 /* Processes what the runtime's threads have left in the inbox. The connections are taken before the
@@ -162,6 +164,7 @@ static void poll_once(struct henge_messenger *messenger, uint64_t now_ns, uint64
     sampler_step(messenger, now_ns);
     requests_expire(messenger, now_ns);
     receive_unattended(messenger);
+    retries_step(messenger, now_ns);
     connections_retry(messenger, now_ns);
     flush(messenger);
     if (until_ns > now_ns) {

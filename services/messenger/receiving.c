@@ -284,6 +284,13 @@ static bool from_client(struct henge_messenger *messenger, struct connection *co
     return true;
 }
 
+static enum henge_status status_of(const struct messenger_header *answer) {
+    if (answer->kind != MESSAGE_REJECT) {
+        return HENGE_OK;
+    }
+    return answer->flags & MESSAGE_IS_STALE ? HENGE_STALE : HENGE_REFUSED;
+}
+
 static bool from_server(struct henge_messenger *messenger, struct connection *connection,
                         const struct incoming *incoming, struct henge_message_event *event_out) {
     const struct messenger_header *header = &incoming->header;
@@ -303,16 +310,19 @@ static bool from_server(struct henge_messenger *messenger, struct connection *co
     if (request == NULL) {
         return false; /* an unsolicited reply */
     }
+    const enum henge_status status = status_of(header);
+    if (status != HENGE_OK && request->retry != NULL) {
+        request_fail(messenger, request, status);
+        return false;
+    }
     *event_out = no_event;
     event_out->type = HENGE_REQUEST_ENDED;
+    event_out->status = status;
     event_out->slot = connection->slot;
     event_out->id = request->id;
     event_out->context = request->context;
     event_out->payload = incoming->payload;
     event_out->payload_bytes = header->payload_bytes;
-    if (header->kind == MESSAGE_REJECT) {
-        event_out->status = header->flags & MESSAGE_IS_STALE ? HENGE_STALE : HENGE_REFUSED;
-    }
     request_release(messenger, request);
     return true;
 }

@@ -53,7 +53,7 @@ static void request_redirect(struct henge_messenger *messenger, struct request *
     if (status == HENGE_OK) {
         request_attach(messenger, request, target, QUEUE_MAIN, message_bytes(header));
     } else {
-        request_end(messenger, request, status, false);
+        request_fail(messenger, request, status);
     }
 }
 

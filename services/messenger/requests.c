@@ -28,6 +28,7 @@ bool requests_init(struct henge_messenger *messenger) {
     list_init(&messenger->free_requests);
     list_init(&messenger->ended);
     list_init(&messenger->due);
+    list_init(&messenger->unexecuted);
     messenger->number_mask = numbers - 1;
     messenger->wrap_check_id = UINT64_MAX;
     messenger->by_number =
@@ -38,7 +39,18 @@ bool requests_init(struct henge_messenger *messenger) {
            heap_init(&messenger->deadlines, messenger->memory, count);
 }
 
+static void retry_drop(struct henge_messenger *messenger, struct request *request) {
+    if (request->retry != NULL) {
+        retry_release(&messenger->retry_pool, request->retry);
+        request->retry = NULL;
+    }
+}
+
 void requests_deinit(struct henge_messenger *messenger) {
+    for (uint32_t i = 0; i < messenger->requests_used; i++) {
+        retry_drop(messenger, &messenger->requests[i]);
+    }
+    retry_pool_deinit(&messenger->retry_pool);
     heap_deinit(&messenger->deadlines, messenger->memory);
     memory_release(messenger->memory, messenger->by_number,
                    (messenger->number_mask + (size_t)1) * sizeof(struct request *),
@@ -50,8 +62,8 @@ void requests_deinit(struct henge_messenger *messenger) {
 /* Deadlines. Requests mostly have the same timeout, so the newest one has the latest deadline and
  * goes to the end of a list. Only the others need the heap. */
 
-static void deadline_set(struct henge_messenger *messenger, struct request *request,
-                         uint64_t deadline_ns) {
+void request_schedule(struct henge_messenger *messenger, struct request *request,
+                      uint64_t deadline_ns) {
     const struct request *last = LIST_ITEM(messenger->due.previous, struct request, due);
     request->deadline_ns = deadline_ns;
     list_init(&request->due);
@@ -91,6 +103,7 @@ struct request *request_begin(struct henge_messenger *messenger, uint64_t deadli
         list_remove(&request->link);
     } else if (messenger->requests_used < messenger->settings.requests_max) {
         request = &messenger->requests[messenger->requests_used++];
+        request->retry = NULL;
         list_init(&request->link);
     } else {
         limit_log(messenger, LIMIT_REQUESTS);
@@ -104,7 +117,7 @@ struct request *request_begin(struct henge_messenger *messenger, uint64_t deadli
     messenger->by_number[id & messenger->number_mask] = request;
     request->id = id;
     request->context = context;
-    deadline_set(messenger, request, deadline_ns);
+    request_schedule(messenger, request, deadline_ns);
     return request;
 }
 
@@ -169,9 +182,24 @@ void request_end(struct henge_messenger *messenger, struct request *request,
     list_remove(&request->link);
     list_insert_last(&messenger->ended, &request->link);
     deadline_clear(messenger, request);
+    retry_drop(messenger, request);
+}
+
+void request_fail(struct henge_messenger *messenger, struct request *request,
+                  enum henge_status status) {
+    if (request->retry == NULL) {
+        request_end(messenger, request, status, false);
+        return;
+    }
+    request->retry->cause = status;
+    request->connection = NULL;
+    list_remove(&request->link);
+    list_insert_last(&messenger->unexecuted, &request->link);
+    deadline_clear(messenger, request);
 }
 
 void request_release(struct henge_messenger *messenger, struct request *request) {
+    retry_drop(messenger, request);
     messenger->by_number[request->id & messenger->number_mask] = NULL;
     deadline_clear(messenger, request);
     list_remove(&request->link);
@@ -182,7 +210,11 @@ void requests_end_all(struct henge_messenger *messenger, struct connection *conn
                       enum henge_status status) {
     while (!list_is_empty(&connection->requests)) {
         struct request *request = LIST_ITEM(connection->requests.next, struct request, link);
-        request_end(messenger, request, status, request_may_be_delivered(request));
+        if (request_may_be_delivered(request)) {
+            request_end(messenger, request, status, true);
+        } else {
+            request_fail(messenger, request, status);
+        }
     }
 }
 
@@ -195,7 +227,8 @@ static void time_out(struct henge_messenger *messenger, struct request *request)
     } else {
         outbox_withdraw(messenger, request);
     }
-    request_end(messenger, request, HENGE_TIMEOUT, in_doubt);
+    const bool has_cause = !in_doubt && request->retry != NULL && request->retry->cause != HENGE_OK;
+    request_end(messenger, request, has_cause ? request->retry->cause : HENGE_TIMEOUT, in_doubt);
 }
 
 /* The request's connection is served next, so that input from other members does not delay the
@@ -219,6 +252,10 @@ void requests_expire(struct henge_messenger *messenger, uint64_t now_ns) {
     while (requests_deadline(messenger) <= now_ns) {
         struct request *request = first_due(messenger);
         const struct connection *connection = request->connection;
+        if (connection == NULL) { /* its backoff has ended */
+            request_fail(messenger, request, request->retry->cause);
+            continue;
+        }
         const bool may_have_reply = request_may_be_delivered(request);
         if (may_have_reply && connection != measured) {
             measured = connection;

@@ -1,10 +1,8 @@
-/* services/messenger/sending.c - the public send calls: resolves the target, and selects its
- * connection. */
+/* services/messenger/sending.c - the public send calls. */
 #include "base/clock.h"
 #include "services/messenger/extensions.h"
 #include "services/messenger/links.h"
 #include "services/messenger/messenger_internal.h"
-#include "services/messenger/primary_route.h"
 #include <string.h>
 #include <time.h>
 
@@ -31,64 +29,12 @@ enum order {
     ORDER_AFTER_ALL   /* so does a small one, unless that queue is empty */
 };
 
-enum henge_status connection_to(struct henge_messenger *messenger, const struct henge_view *view,
-                                uint32_t slot, uint64_t generation, uint16_t service,
-                                struct connection **connection_out) {
-    struct henge_member member;
-    const uint32_t *stream = map_find(&messenger->by_member, target_key(slot, service));
-    struct connection *connection = stream != NULL ? connection_find(messenger, *stream) : NULL;
-    *target_entry(messenger, slot, service) = connection;
-    if (connection == NULL) {
-        if (henge_members_by_slot(view, slot, &member) != HENGE_OK ||
-            (generation != 0 && generation != member.generation)) {
-            return HENGE_NOT_FOUND;
-        }
-        if (member.status == HENGE_DEAD || member.status == HENGE_LEFT ||
-            !networks_contain(messenger->io.networks, &member.address)) {
-            return HENGE_GONE;
-        }
-        connection = connection_open(messenger, &member, service);
-    } else if (generation != 0 && generation != connection->generation) {
-        return HENGE_NOT_FOUND;
-    }
-    *connection_out = connection;
-    return connection != NULL ? HENGE_OK : HENGE_FULL;
-}
-
-/* Returns HENGE_NO_SLOT if the hash has no such owner. */
-static uint32_t owner_of(const struct henge_view *view, uint64_t hash, uint32_t owner) {
-    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
-    struct henge_route route;
-    if (owner == 0) {
-        return henge_ring_owner_hash(ring, hash);
-    }
-    return henge_ring_owners(ring, hash, (size_t)owner + 1, &route) == HENGE_OK &&
-                   route.owners_count > owner
-               ? route.owners[owner].slot
-               : HENGE_NO_SLOT;
-}
-
-/* Returns HENGE_GONE if the key has owners, but none that the target accepts. */
-static enum henge_status slot_of_key(const struct henge_view *view,
-                                     const struct henge_message *message, uint32_t *slot_out) {
-    if (message->target == HENGE_TO_LIVE_OWNER) {
-        struct henge_endpoint owner = {.slot = HENGE_NO_SLOT};
-        const enum henge_status status =
-            henge_view_locate(view, message->hash, message->owners, &owner);
-        *slot_out = owner.slot;
-        return status == HENGE_EMPTY ? HENGE_NOT_FOUND : status;
-    }
-    *slot_out = message->target == HENGE_TO_PRIMARY ? primary_route(view, message->hash)
-                                                    : owner_of(view, message->hash, message->owner);
-    return *slot_out != HENGE_NO_SLOT ? HENGE_OK : HENGE_NOT_FOUND;
-}
-
 /* Returns the receiver's service, or INVALID_SERVICE. To other messengers, the daemon's service
  * number means a trial connection (probes.c). */
 static uint32_t service_of(const struct henge_messenger *messenger,
                            const struct henge_message *message) {
     const uint16_t own = messenger->settings.service;
-    if (message->size_bytes < sizeof(*message)) {
+    if (message->size_bytes < offsetof(struct henge_message, retries)) {
         return own;
     }
     if (!message->has_service) {
@@ -111,23 +57,6 @@ static struct connection *cached_connection(struct henge_messenger *messenger,
     return is_hit ? cached : NULL;
 }
 
-SLOW_PATH static enum henge_status connection_look_up(struct henge_messenger *messenger,
-                                                      const struct henge_message *message,
-                                                      struct connection **connection_out) {
-    const struct henge_view *view;
-    uint32_t slot = message->slot;
-    const bool is_routed = message->target != HENGE_TO_MEMBER;
-    henge_reader_begin(messenger->reader, &view);
-    messenger_check_view(messenger, view);
-    enum henge_status status = is_routed ? slot_of_key(view, message, &slot) : HENGE_OK;
-    if (status == HENGE_OK) {
-        status = connection_to(messenger, view, slot, is_routed ? 0 : message->generation,
-                               (uint16_t)service_of(messenger, message), connection_out);
-    }
-    henge_reader_end(messenger->reader);
-    return status;
-}
-
 static enum henge_status connection_for(struct henge_messenger *messenger,
                                         const struct henge_message *message,
                                         struct connection **connection_out) {
@@ -135,8 +64,10 @@ static enum henge_status connection_for(struct henge_messenger *messenger,
         return HENGE_STOPPED;
     }
     *connection_out = cached_connection(messenger, message);
-    return *connection_out != NULL ? HENGE_OK
-                                   : connection_look_up(messenger, message, connection_out);
+    return *connection_out != NULL
+               ? HENGE_OK
+               : target_connection(messenger, message, (uint16_t)service_of(messenger, message),
+                                   connection_out);
 }
 
 /* An application that was built against this release needs only the first comparison. */
@@ -294,6 +225,29 @@ static void flush_early(struct henge_messenger *messenger, struct connection *co
     }
 }
 
+static bool has_retries(const struct henge_message *message) {
+    return message->size_bytes >= sizeof(*message) && message->retries;
+}
+
+/* Gives the request a copy of itself. `connection` is NULL if the first attempt has failed. */
+static enum henge_status keep_for_retries(struct henge_messenger *messenger,
+                                          struct request *request,
+                                          const struct henge_message *message,
+                                          const struct messenger_header wire_header,
+                                          const void *header, const struct connection *connection) {
+    const enum henge_status status =
+        retry_create(&messenger->retry_pool, message, &wire_header, header, &request->retry);
+    if (status != HENGE_OK) {
+        return status;
+    }
+    request->retry->service = (uint16_t)service_of(messenger, message);
+    request->retry->deadline_ns = request->deadline_ns;
+    if (connection != NULL) {
+        retry_note_attempt(request->retry, connection->slot, connection->generation);
+    }
+    return HENGE_OK;
+}
+
 static enum henge_status request_send(struct henge_messenger *messenger, enum order order,
                                       const struct henge_message *message,
                                       const struct message_parts parts, uint64_t *id_out) {
@@ -305,32 +259,45 @@ static enum henge_status request_send(struct henge_messenger *messenger, enum or
     if (messenger->last_id >= messenger->wrap_check_id && messenger->forks == registry_forks()) {
         requests_check_wrap(messenger);
     }
-    enum henge_status status = connection_for(messenger, message, &connection);
-    if (status != HENGE_OK) {
-        return status;
-    }
     const uint32_t timeout_ms = message->timeout_ms > 0 ? message->timeout_ms : TIMEOUT_MS;
+    enum henge_status failure = connection_for(messenger, message, &connection);
     struct messenger_header wire_header = header_of(message, parts.header_bytes);
     enum queue_kind kind = order == ORDER_PUBLIC ? QUEUE_MAIN : queue_by_size(&wire_header);
+    if (failure == HENGE_OK && connection_is_full(messenger, connection, kind)) {
+        failure = HENGE_FULL;
+    }
+    if (failure != HENGE_OK && !(has_retries(message) && retry_may_help(message, failure))) {
+        return failure;
+    }
     struct request *request =
-        connection_is_full(messenger, connection, kind)
-            ? NULL
-            : request_begin(messenger, deadline_after(messenger, timeout_ms), message->context);
+        request_begin(messenger, deadline_after(messenger, timeout_ms), message->context);
     if (request == NULL) {
         return HENGE_FULL;
     }
-    kind = order == ORDER_AFTER_ALL && kind == QUEUE_MAIN ? outbox_rear(connection) : kind;
     wire_header.number = (uint32_t)request->id;
     wire_header.timeout_ms = timeout_ms;
-    status =
-        put(messenger, connection, kind, &wire_header,
-            (struct payload){parts.header, parts.header_bytes, message->payload, parts.shared});
+    enum henge_status status =
+        has_retries(message)
+            ? keep_for_retries(messenger, request, message, wire_header, parts.header,
+                               failure == HENGE_OK ? connection : NULL)
+            : HENGE_OK;
+    if (status == HENGE_OK && failure == HENGE_OK) {
+        kind = order == ORDER_AFTER_ALL && kind == QUEUE_MAIN ? outbox_rear(connection) : kind;
+        status =
+            put(messenger, connection, kind, &wire_header,
+                (struct payload){parts.header, parts.header_bytes, message->payload, parts.shared});
+    }
     if (status != HENGE_OK) {
         request_release(messenger, request);
         return status;
     }
-    request_attach(messenger, request, connection, kind, message_bytes(&wire_header));
-    flush_early(messenger, connection);
+    if (failure == HENGE_OK) {
+        request_attach(messenger, request, connection, kind, message_bytes(&wire_header));
+        flush_early(messenger, connection);
+    } else {
+        request->slot = HENGE_NO_SLOT;
+        request_fail(messenger, request, failure);
+    }
     if (id_out != NULL) {
         *id_out = request->id;
     }
@@ -366,7 +333,10 @@ void messenger_wake(struct henge_messenger *messenger) {
 /* Returns NULL if the request has ended. */
 static struct request *request_in_flight(const struct henge_messenger *messenger, uint64_t id) {
     struct request *request = request_find(messenger, (uint32_t)id);
-    return request != NULL && request->id == id && request->connection != NULL ? request : NULL;
+    if (request == NULL || request->id != id) {
+        return NULL;
+    }
+    return request->connection != NULL || request->retry != NULL ? request : NULL;
 }
 
 enum henge_status henge_cancel(struct henge_messenger *messenger, uint64_t id) {
@@ -377,14 +347,16 @@ enum henge_status henge_cancel(struct henge_messenger *messenger, uint64_t id) {
     if (request == NULL) {
         return HENGE_NOT_FOUND;
     }
-    request_abandon(messenger, request);
+    if (request->connection != NULL) {
+        request_abandon(messenger, request);
+    }
     request_release(messenger, request);
     return HENGE_OK;
 }
 
 bool messenger_withdraw(struct henge_messenger *messenger, uint64_t id) {
     struct request *request = request_in_flight(messenger, id);
-    if (request == NULL || request_may_be_delivered(request)) {
+    if (request == NULL || request->connection == NULL || request_may_be_delivered(request)) {
         return false;
     }
     outbox_withdraw(messenger, request);

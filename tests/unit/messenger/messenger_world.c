@@ -152,3 +152,26 @@ struct henge_message_event world_await(struct world *world, uint32_t node, uint3
     cr_assert_fail("n%u has no event", node);
     return event;
 }
+
+uint64_t world_hash_of(struct world *world, uint32_t first, uint32_t second) {
+    const uint32_t slots[] = {world_slot(world, 0, first), world_slot(world, 0, second)};
+    const struct henge_view *view;
+    struct henge_route route;
+    uint64_t hash = 0;
+    henge_reader_begin(world->readers[0], &view);
+    do {
+        hash += UINT64_MAX / 1000;
+        cr_assert_eq(henge_ring_owners(henge_view_ring(view, HENGE_RING_CURRENT), hash, 2, &route),
+                     HENGE_OK);
+    } while (route.owners[0].slot != slots[0] || route.owners[1].slot != slots[1]);
+    henge_reader_end(world->readers[0]);
+    return hash;
+}
+
+void world_crash(struct world *world, uint32_t node) {
+    henge_messenger_destroy(world->messengers[node]);
+    henge_reader_destroy(world->readers[node]);
+    henge_node_destroy(world->nodes[node]);
+    world->messengers[node] = NULL;
+    world->nodes[node] = NULL;
+}

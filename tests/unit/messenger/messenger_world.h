@@ -34,6 +34,10 @@ uint32_t world_slot(struct world *world, uint32_t viewer, uint32_t node);
 /* Polls the messengers of all nodes whose bit is set until `node` has an event. Other nodes' events
  * go to world_serve. Fails the test after half a minute. */
 struct henge_message_event world_await(struct world *world, uint32_t node, uint32_t polled);
+/* A hash whose first two owners are these nodes, in the view of the first node. */
+uint64_t world_hash_of(struct world *world, uint32_t first, uint32_t second);
+/* Destroys a node and its messenger, without a leave. */
+void world_crash(struct world *world, uint32_t node);
 /* Answers a request with its own payload. */
 void world_serve(struct world *world, uint32_t node, const struct henge_message_event *event);
 

@@ -42,30 +42,6 @@ static struct henge_message_event ask(struct henge_message message) {
     return world_await(&world, 0, ALL);
 }
 
-/* A hash whose first two owners are these nodes. */
-static uint64_t hash_of(uint32_t first, uint32_t second) {
-    const uint32_t slots[] = {world_slot(&world, 0, first), world_slot(&world, 0, second)};
-    const struct henge_view *view;
-    struct henge_route route;
-    uint64_t hash = 0;
-    henge_reader_begin(world.readers[0], &view);
-    do {
-        hash += UINT64_MAX / 1000;
-        cr_assert_eq(henge_ring_owners(henge_view_ring(view, HENGE_RING_CURRENT), hash, 2, &route),
-                     HENGE_OK);
-    } while (route.owners[0].slot != slots[0] || route.owners[1].slot != slots[1]);
-    henge_reader_end(world.readers[0]);
-    return hash;
-}
-
-static void crash(uint32_t node) {
-    henge_messenger_destroy(world.messengers[node]);
-    henge_reader_destroy(world.readers[node]);
-    henge_node_destroy(world.nodes[node]);
-    world.messengers[node] = NULL;
-    world.nodes[node] = NULL;
-}
-
 Test(messenger_targets, a_message_reaches_the_service_that_it_names) {
     set_service(0, 3);
     set_service(1, SERVICE);
@@ -100,6 +76,13 @@ Test(messenger_targets, a_struct_without_the_field_goes_to_the_own_service) {
     cr_expect_eq(ask(message).status, HENGE_OK);
 }
 
+Test(messenger_targets, a_struct_that_ends_with_the_field_goes_to_that_service) {
+    struct henge_message message = message_to(1, SERVICE);
+    message.size_bytes = offsetof(struct henge_message, retries);
+    set_service(1, SERVICE);
+    cr_expect_eq(ask(message).status, HENGE_OK);
+}
+
 Test(messenger_targets, fields_of_a_later_release_must_be_zero) {
     struct henge_messenger *messenger = world.messengers[0];
     const struct henge_message message = message_to(1, 0);
@@ -110,8 +93,7 @@ Test(messenger_targets, fields_of_a_later_release_must_be_zero) {
     cr_expect_eq(henge_request_with_header(messenger, used, "h", 1, NULL), HENGE_INVALID);
 
     struct henge_message *unused = LATER(message, 0);
-    const size_t padding_at = offsetof(struct henge_message, has_service) + sizeof(bool);
-    memset((char *)unused + padding_at, 0xa5, sizeof(message) - padding_at);
+    memset(unused->padding, 0xa5, sizeof(unused->padding));
     cr_expect_eq(henge_send(messenger, unused), HENGE_OK);
     unused->size_bytes = sizeof(message);
     cr_expect_eq(henge_send(messenger, unused), HENGE_OK);
@@ -136,7 +118,7 @@ static struct henge_message_event misdirect(struct messenger_header header, uint
 Test(messenger_targets, a_redirect_keeps_the_service) {
     set_service(1, SERVICE);
     set_service(2, SERVICE);
-    const struct messenger_header header = {.owners = 1, .hash = hash_of(2, 1)};
+    const struct messenger_header header = {.owners = 1, .hash = world_hash_of(&world, 2, 1)};
     cr_expect_eq(misdirect(header, 1, SERVICE).status, HENGE_OK);
     cr_expect_eq(world.served[2], 1);
 }
@@ -144,7 +126,7 @@ Test(messenger_targets, a_redirect_keeps_the_service) {
 Test(messenger_targets, the_live_owner_takes_over_from_a_dead_one) {
     struct henge_message get = {.size_bytes = sizeof(get),
                                 .target = HENGE_TO_LIVE_OWNER,
-                                .hash = hash_of(1, 2),
+                                .hash = world_hash_of(&world, 1, 2),
                                 .owners = 2,
                                 .timeout_ms = PATIENT_MS};
     cr_expect_eq(ask(get).slot, world_slot(&world, 0, 1));
@@ -152,7 +134,7 @@ Test(messenger_targets, the_live_owner_takes_over_from_a_dead_one) {
     /* The first owner takes a request, and crashes before it replies. */
     cr_assert_eq(henge_request(world.messengers[0], &get, NULL), HENGE_OK);
     cr_assert_eq(world_await(&world, 1, ALL).type, HENGE_REQUEST_RECEIVED);
-    crash(1);
+    world_crash(&world, 1);
     struct henge_message_event event = world_await(&world, 0, ALL);
     cr_expect(event.status == HENGE_GONE && event.in_doubt);
     cr_assert(nodes_wait_count(world.nodes[0], HENGE_DEAD, 1));
@@ -171,8 +153,8 @@ Test(messenger_targets, the_live_owner_takes_over_from_a_dead_one) {
 
 Test(messenger_targets, a_redirect_skips_a_dead_owner) {
     const struct messenger_header header = {
-        .flags = MESSAGE_IS_FOR_LIVE_OWNER, .owners = 2, .hash = hash_of(1, 0)};
-    crash(1);
+        .flags = MESSAGE_IS_FOR_LIVE_OWNER, .owners = 2, .hash = world_hash_of(&world, 1, 0)};
+    world_crash(&world, 1);
     cr_assert(nodes_wait_count(world.nodes[2], HENGE_DEAD, 1));
     cr_expect_eq(misdirect(header, 2, 0).type, HENGE_REQUEST_RECEIVED);
 }
