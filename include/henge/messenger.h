@@ -42,8 +42,9 @@
  *                 sent, even across reconnects, unless they are redirected or retried.
  *   Backpressure  All buffers are bounded. A full queue returns HENGE_FULL immediately, and
  *                 HENGE_MESSAGE_WRITABLE fires when it has drained.
- *   Failures      When a member dies, leaves or restarts, all requests to it fail as soon as this
- *                 node's view shows the change.
+ *   Failures      When a member dies or restarts, all requests to it fail as soon as this node's
+ *                 view shows the change. One that leaves gets no new requests, but has 5 s to
+ *                 answer those that it has, and to complete its own.
  *   Routing       A message addressed to a key's owner is delivered only on a member that owns the
  *                 key in its own current or next ring, which may be a JOINING member. Any other
  *                 member returns it with the owner's name, and it is redirected there once.
@@ -94,7 +95,8 @@ struct henge_messenger_options {
     uint64_t message_bytes_max; /* payload limit, sent or received; default 64 MiB, at most 1 GiB */
     /* Limit on unsent bytes per connection; default 4 MiB. The message that reaches the limit is
      * still accepted. Raise it if senders see HENGE_FULL on a fast network; each slow member may
-     * cost this much memory. */
+     * cost this much memory. While all queues together take four times as much, the limit of each
+     * is 66 KiB. docs/messaging.md gives the resulting bound. */
     uint64_t queue_bytes_max;
     /* Accept no incoming connections; other messengers get them. Set it in every thread that does
      * not answer requests. */
@@ -129,8 +131,13 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_messenger_create(struct henge_node *node, const struct henge_messenger_options *options,
                        struct henge_messenger **messenger_out);
 
+/* Begins a graceful stop. The messenger accepts no more connections, and rejects new requests
+ * without an event. Keep polling, replying and sending until HENGE_MESSENGER_FINISHED, which follows
+ * within timeout_ms, and then destroy it. Further calls have no effect. [non-blocking] */
+HENGE_PUBLIC void henge_messenger_finish(struct henge_messenger *messenger, unsigned timeout_ms);
+
 /* Closes all connections and frees the messenger. Requests in flight are dropped without an event,
- * and unsent messages are lost. [may block] */
+ * and unsent messages are lost, so call henge_messenger_finish first. [may block] */
 HENGE_PUBLIC void henge_messenger_destroy(struct henge_messenger *messenger);
 
 /* Returns a file descriptor for poll, epoll or io_uring that is readable when henge_messenger_poll
@@ -319,6 +326,9 @@ enum henge_message_event_type {
     /* The following require a nonzero broadcasts_max. */
     HENGE_BROADCAST_RECEIVED, /* the member in `slot` called henge_broadcast */
     HENGE_BROADCASTS_MISSED,  /* the receive queue overflowed, and `missed` were dropped */
+    /* Follows henge_messenger_finish, once. The status is HENGE_OK if every request has completed,
+     * whether received or sent, and otherwise HENGE_TIMEOUT. */
+    HENGE_MESSENGER_FINISHED
 };
 
 struct henge_message_event {
@@ -326,7 +336,7 @@ struct henge_message_event {
     /* The result of a REQUEST_ENDED:
      *   HENGE_OK       The payload is the reply.
      *   HENGE_TIMEOUT  No reply arrived in time.
-     *   HENGE_REFUSED  The receiver rejected it, has no messenger that serves the
+     *   HENGE_REFUSED  The receiver rejected it, is finishing, has no messenger that serves the
      *                  service, or is at connections_max.
      *   HENGE_STALE    None of the members tried owns the key in its own ring.
      *   HENGE_GONE     The member died, left or restarted, or the connection closed.

@@ -56,7 +56,12 @@ static struct connection *make(struct henge_messenger *messenger, bool is_server
     connection->is_server = is_server;
     connection->slot = HENGE_NO_SLOT;
     connection->expires_ns = TIME_NEVER;
+    connection->close_ns = TIME_NEVER;
+    for (enum queue_kind kind = QUEUE_MAIN; kind < QUEUE_KINDS; kind++) {
+        connection->queues[kind].limit_bytes = messenger->settings.queue_bytes_max;
+    }
     list_init(&connection->retrying);
+    list_init(&connection->closing);
     list_init(&connection->sending);
     list_init(&connection->receiving);
     list_init(&connection->writable);
@@ -260,28 +265,47 @@ static bool look_up(const struct connection *connection, const struct henge_view
            henge_members_find(view, connection->name, member_out) == HENGE_OK;
 }
 
-/* Returns true if the peer has died, left or restarted. A restarted member may connect before this
+/* A peer that has restarted or been forgotten counts as dead. A restarted member may connect before this
  * node's view shows its new generation. A member that was forgotten and has returned may have a new
  * slot, while by_member still has the old one, which may since have been reassigned. */
-static bool is_peer_gone(struct connection *connection, const struct henge_view *view) {
+static enum henge_member_status peer_status(struct connection *connection,
+                                            const struct henge_view *view) {
     struct henge_member member;
     if (!look_up(connection, view, &member)) {
-        return connection->slot != HENGE_NO_SLOT;
+        return connection->slot != HENGE_NO_SLOT ? HENGE_DEAD : HENGE_ALIVE;
     }
     if (!connection->is_server && member.slot != connection->slot) {
-        return true;
+        return HENGE_DEAD;
     }
     if (member.generation < connection->generation) {
-        return false;
+        return HENGE_ALIVE;
     }
     connection->slot = member.slot;
-    return member.generation > connection->generation || member.status == HENGE_DEAD ||
-           member.status == HENGE_LEFT;
+    return member.generation > connection->generation ? HENGE_DEAD : member.status;
+}
+
+static void uncache(struct henge_messenger *messenger, const struct connection *connection) {
+    struct connection **cached = target_entry(messenger, connection->slot, connection->service);
+    if (*cached == connection) {
+        *cached = NULL;
+    }
+}
+
+void connection_close_by(struct henge_messenger *messenger, struct connection *connection,
+                         uint64_t close_ns) {
+    if (connection->close_ns == TIME_NEVER) {
+        list_insert_last(&messenger->closing, &connection->closing);
+        uncache(messenger, connection);
+    }
+    connection->close_ns = time_earlier(connection->close_ns, close_ns);
 }
 
 void connection_check(struct henge_messenger *messenger, struct connection *connection,
                       const struct henge_view *view) {
-    if (is_peer_gone(connection, view)) {
+    const enum henge_member_status status = peer_status(connection, view);
+    if (status == HENGE_LEFT && connection->state == CONNECTION_OPEN) {
+        connection_close_by(messenger, connection, now_of(messenger) + LEAVE_GRACE_NS);
+    } else if (status == HENGE_LEFT || status == HENGE_DEAD) {
         connection_close(messenger, connection, HENGE_GONE);
     }
 }
@@ -332,6 +356,7 @@ void connection_accept(struct henge_messenger *messenger, const struct inbox_con
                        const struct henge_view *view) {
     struct hello hello;
     if (accepted->destination_generation != messenger->generation ||
+        messenger->finish.state != FINISH_NOT_BEGUN ||
         !hello_read(accepted->hello, accepted->hello_bytes, &hello)) {
         inbox_connection_discard(messenger->transport, accepted);
         return;
@@ -403,10 +428,7 @@ static void unindex(struct henge_messenger *messenger, const struct connection *
     } else if (stream != NULL && *stream == connection->stream) {
         (void)map_remove(&messenger->by_member, connection_key(connection));
     }
-    struct connection **cached = target_entry(messenger, connection->slot, connection->service);
-    if (*cached == connection) {
-        *cached = NULL;
-    }
+    uncache(messenger, connection);
     if (messenger->last_source == connection) {
         messenger->last_source = NULL;
     }
@@ -435,6 +457,7 @@ static void forget(struct henge_messenger *messenger, struct connection *connect
     messenger->incoming_count -= connection->is_server;
     counts_publish(messenger);
     list_remove(&connection->retrying);
+    list_remove(&connection->closing);
     list_remove(&connection->sending);
     list_remove(&connection->receiving);
     connection->state = CONNECTION_CLOSING;

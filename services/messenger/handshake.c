@@ -17,7 +17,7 @@ static uint8_t inbox_field(const struct henge_messenger *messenger,
 }
 
 static uint8_t features_of(const struct henge_messenger *messenger) {
-    return messenger->aead.has_aes_gcm ? FEATURE_AES_GCM : 0;
+    return FEATURE_GOODBYE | (messenger->aead.has_aes_gcm ? FEATURE_AES_GCM : 0);
 }
 
 static uint16_t service_of(const struct henge_messenger *messenger,
@@ -66,6 +66,7 @@ bool handshake_finish(struct henge_messenger *messenger, struct connection *conn
     const bool is_plain = key_id == 0;
     connection->peer_key = key != NULL ? key->fingerprint : 0;
     connection->inbox = hello->inbox;
+    connection->features = hello->features;
     connection->messenger_id = hello->messenger_id;
     if (key == NULL || hello->service != service_of(messenger, connection) ||
         !seal_session_begin(&connection->session, &messenger->aead, &connection->offer,

@@ -51,12 +51,15 @@ enum message_kind {
     MESSAGE_REJECT,
     MESSAGE_RETURN, /* not delivered; the payload starts with the owner's name (64 bytes) */
     MESSAGE_PING,   /* client to server */
-    MESSAGE_PONG    /* the application has dequeued everything that preceded the ping */
+    MESSAGE_PONG,   /* the application has dequeued everything that preceded the ping */
+    /* Server to client, if that has FEATURE_GOODBYE. The payload is a u64: the number of requests
+     * that the server has read on this connection. It will deliver no others. */
+    MESSAGE_GOODBYE
 };
 
 /* A connection uses AES-256-GCM if both hellos have FEATURE_AES_GCM. Bit 0 is ignored, and
  * cannot be reused while 0.8.0, which sets it, is supported. */
-enum { FEATURE_AES_GCM = 2, HELLO_ANY_INBOX = 255 };
+enum { FEATURE_AES_GCM = 2, FEATURE_GOODBYE = 4, HELLO_ANY_INBOX = 255 };
 
 enum {
     MESSAGE_IS_LAST_TRY = 1, /* PLAIN: must not be returned */
@@ -97,6 +100,9 @@ static inline uint32_t load_u32(const uint8_t *from) {
     memcpy(&word, from, sizeof(word));
     return le32toh(word);
 }
+static inline uint64_t load_u64(const uint8_t *from) {
+    return load_u32(from) | (uint64_t)load_u32(from + 4) << 32;
+}
 static inline void store_u64(uint8_t *to, uint64_t value) {
     const uint64_t word = htole64(value);
     memcpy(to, &word, sizeof(word));
@@ -131,7 +137,7 @@ static inline bool messenger_header_read(const uint8_t *from, uint64_t capacity,
         if (capacity < MESSENGER_HEADER_BYTES_MAX) {
             return false;
         }
-        header->hash = load_u32(from + 16) | (uint64_t)load_u32(from + 20) << 32;
+        header->hash = load_u64(from + 16);
     }
     return header->owners <= HENGE_ROUTE_OWNERS_MAX &&
            (header->owners == 0 || header->owner < header->owners) &&

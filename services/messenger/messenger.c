@@ -5,8 +5,7 @@
  * runtime count twice.
  *
  * A closed connection counts until it has been read to the end, so a stalled server with a low
- * connections_max can refuse new clients. Each connection needs about 3 KiB plus its data in
- * flight, and each messenger pools up to 12 MiB of buffers.
+ * connections_max can refuse new clients. docs/messaging.md gives the bound on memory.
  *
  * Requests fail with HENGE_GONE, not in doubt, if no connection is made within 5 s. A custom
  * transport must report broken streams itself. */
@@ -14,6 +13,7 @@
 #include "base/log.h"
 #include "base/min_max.h"
 #include "io/transport/reason.h"
+#include "services/messenger/closing.h"
 #include "services/messenger/messenger_internal.h"
 #include <errno.h>
 #include <stdio.h>
@@ -153,8 +153,7 @@ static void messenger_free(struct henge_messenger *messenger) {
     struct memory *memory = messenger->memory;
     broadcasts_free(messenger);
     while (!list_is_empty(&messenger->live)) {
-        connection_close(messenger, LIST_ITEM(messenger->live.next, struct connection, live),
-                         HENGE_GONE);
+        connection_end(messenger, LIST_ITEM(messenger->live.next, struct connection, live));
     }
     const uint32_t count = messenger->connections_capacity;
     if (messenger->inbox != NULL) {
@@ -218,6 +217,7 @@ static enum henge_status messenger_create(struct henge_node *node,
     messenger->settings = settings;
     messenger->retry_pool =
         (struct retry_pool){.memory = memory, .large_bytes_max = settings.total_bytes_max};
+    messenger->left_ns = TIME_NEVER;
     messenger->forks = registry_forks();
     messenger->run = seal_run_draw(env->config->verify_members != 0);
     messenger->sink = messenger_sink(messenger);
@@ -230,6 +230,7 @@ static enum henge_status messenger_create(struct henge_node *node,
     list_init(&messenger->live);
     list_init(&messenger->sampler.active);
     list_init(&messenger->retrying);
+    list_init(&messenger->closing);
     list_init(&messenger->unattended);
     list_init(&messenger->sending);
     list_init(&messenger->receiving);

@@ -12,6 +12,7 @@
  *   sending.c      the public send calls
  *   retries.c      resends the requests that were not executed
  *   targets.c      resolves a message's target, and selects its connection
+ *   closing.c      closes connections gracefully, when a member leaves or the messenger finishes
  *   upkeep.c       closes connections that are idle, broken, or whose member is gone
  *   connection.c   the connection lifecycle: connect, accept, retry, close
  *   handshake.c    the exchange of hellos, and session key derivation
@@ -78,6 +79,9 @@ enum {
     TARGETS_CACHED = 256
 };
 
+/* How long the connections of a member that has left stay usable. henge/messenger.h states it. */
+#define LEAVE_GRACE_NS (5 * NS_PER_S)
+
 enum connection_state {
     CONNECTION_CONNECTING = 0,
     CONNECTION_HANDSHAKING, /* client: waiting for the server's hello */
@@ -103,6 +107,7 @@ struct connection {
     /* From the peer's hello. */
     uint8_t inbox;
     uint16_t messenger_id;
+    uint8_t features;
 
     /* The client's handshake. */
     uint32_t retries;
@@ -143,6 +148,14 @@ struct connection {
     uint64_t large_bytes;
     uint64_t large_wanted;
 
+    /* closing.c */
+    uint64_t close_ns;           /* when it closes at the latest, or TIME_NEVER */
+    uint64_t requests_queued;    /* client: in the main queue, since it was opened */
+    uint64_t requests_withdrawn; /* client: those of them that were never sent */
+    uint64_t requests_read;      /* server */
+    int64_t requests_unanswered; /* server: of those that the application has received */
+    bool has_said_goodbye;
+
     /* upkeep.c */
     uint64_t quiet_ns;
     uint64_t blocks_seen; /* blocks_made at the last check */
@@ -161,6 +174,7 @@ struct connection {
 
     struct list_link live;      /* messenger.live */
     struct list_link retrying;  /* messenger.retrying */
+    struct list_link closing;   /* messenger.closing: has a close_ns */
     struct list_link sending;   /* messenger.sending: has something to write */
     struct list_link receiving; /* messenger.receiving or .unattended: has unprocessed input */
     struct list_link writable;  /* messenger.writable: HENGE_MESSAGE_WRITABLE is due */
@@ -180,6 +194,7 @@ struct request {
     uint64_t block;        /* the first of the connection's blocks that contains it */
     uint32_t offset;       /* in the text of that block */
     enum queue_kind queue;
+    uint64_t sequence; /* among the connection's requests_queued, from 1; 0 in the bulk queue */
     void *context;
     uint64_t deadline_ns; /* between two attempts: the end of the backoff */
     struct list_link due; /* messenger.due or connection.overdue; neither: messenger.deadlines */
@@ -198,6 +213,15 @@ struct messenger_settings {
     uint16_t service;
     uint64_t early_flush_bytes;
     bool is_client;
+};
+
+/* The progress of henge_messenger_finish. */
+enum finish_state { FINISH_NOT_BEGUN = 0, FINISH_WAITING, FINISH_EVENT_DUE, FINISH_REPORTED };
+
+struct finish {
+    enum finish_state state;
+    enum henge_status status; /* of the event */
+    uint64_t deadline_ns;
 };
 
 /* See yielding.h. */
@@ -236,7 +260,9 @@ struct henge_messenger {
     struct connection *last_source; /* caches the last by_serial lookup, or NULL */
     uint32_t last_serial;
     struct map inbox_of_member; /* target_key -> `inbox` for the next hello */
-    struct list_link retrying, sending, receiving, writable;
+    struct list_link retrying, closing, sending, receiving, writable;
+    struct finish finish;
+    uint64_t left_ns; /* when it saw that its node has left, or TIME_NEVER */
     /* Clients with input but no requests. It cannot contain events, so polling processes it: an
      * application that only sends need not take events. */
     struct list_link unattended;
@@ -250,9 +276,11 @@ struct henge_messenger {
     struct block *free_blocks;
     uint64_t free_blocks_count;
     uint64_t used_blocks_count;
+    uint64_t queued_bytes; /* the capacity of the blocks in all main queues */
 
     struct request *requests;
     uint32_t requests_used;     /* those from this index on have never been used */
+    uint32_t requests_count;    /* in flight, or with an event that has not been taken */
     struct request **by_number; /* by id & number_mask; NULL = free */
     uint32_t number_mask;
     uint64_t last_id;
@@ -335,7 +363,10 @@ void connection_written(struct henge_messenger *messenger, struct connection *co
                         uint32_t bytes);
 void connection_received(struct henge_messenger *messenger, struct connection *connection,
                          uint32_t bytes);
-/* Closes it if its member has died, left or restarted, and otherwise updates its slot. */
+/* Has closing.c close it by this time. A client's connection accepts no new messages meanwhile. */
+void connection_close_by(struct henge_messenger *messenger, struct connection *connection,
+                         uint64_t close_ns);
+/* Updates its slot, and closes it if its member is gone: gracefully if it has left. */
 void connection_check(struct henge_messenger *messenger, struct connection *connection,
                       const struct henge_view *view);
 
@@ -532,10 +563,9 @@ enum henge_status target_connection(struct henge_messenger *messenger,
                                     const struct henge_message *message, uint16_t service,
                                     struct connection **connection_out);
 /* Backpressure: true from when the queue reaches its limit until connection_drained. */
-static inline bool connection_is_full(const struct henge_messenger *messenger,
-                                      struct connection *connection, enum queue_kind kind) {
+static inline bool connection_is_full(struct connection *connection, enum queue_kind kind) {
     struct send_queue *queue = &connection->queues[kind];
-    if (queue->unsent_bytes >= messenger->settings.queue_bytes_max) {
+    if (queue->unsent_bytes >= queue->limit_bytes) {
         queue->wants_writable = true;
     }
     return queue->wants_writable;

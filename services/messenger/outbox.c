@@ -12,6 +12,7 @@
  * Until its block is sealed, a request can be withdrawn. That is what makes `in_doubt = false`
  * true for a request that times out in the queue. */
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "services/messenger/messenger_internal.h"
 #include "services/messenger/yielding.h"
 #include <endian.h>
@@ -33,8 +34,15 @@ static uint8_t *text_of(struct block *block) {
 
 /* Queues. */
 
-static void block_append(struct connection *connection, struct send_queue *queue,
-                         struct block *block) {
+/* What the block adds to messenger.queued_bytes. */
+static uint64_t counted_bytes(const struct connection *connection, const struct send_queue *queue,
+                              const struct block *block) {
+    return queue == &connection->queues[QUEUE_MAIN] ? block->text_capacity : 0;
+}
+
+static void block_append(struct henge_messenger *messenger, struct connection *connection,
+                         struct send_queue *queue, struct block *block) {
+    messenger->queued_bytes += counted_bytes(connection, queue, block);
     block->next = NULL;
     block->number = ++connection->blocks_made;
     block->text_bytes = 0;
@@ -55,6 +63,7 @@ static void block_remove(struct henge_messenger *messenger, struct connection *c
     struct block **link = previous != NULL ? &previous->next : &queue->first;
     struct block *block = *link;
     *link = block->next;
+    messenger->queued_bytes -= counted_bytes(connection, queue, block);
     if (block->next == NULL) {
         queue->last = previous;
     }
@@ -64,16 +73,31 @@ static void block_remove(struct henge_messenger *messenger, struct connection *c
     block_give(messenger, block);
 }
 
+/* While the queues together exceed their limit, each gets one block's worth. That keeps a connection
+ * busy whose peer reads, so slow members cannot block the others.
+ *
+ * A queue's limit changes only when a message is added to it. So if it had space when a request was
+ * delivered, it still has when the application replies. */
+static void limit_update(const struct henge_messenger *messenger, struct send_queue *queue) {
+    const struct messenger_settings *settings = &messenger->settings;
+    queue->limit_bytes = messenger->queued_bytes > settings->total_bytes_max
+                             ? min_of(settings->queue_bytes_max, BLOCK_BYTES)
+                             : settings->queue_bytes_max;
+}
+
+static bool is_half_empty(const struct send_queue *queue) {
+    return queue->unsent_bytes <= queue->limit_bytes / 2;
+}
+
 /* Ends the backpressure of each queue that is at least half empty. */
 static void queues_shrunk(struct henge_messenger *messenger, struct connection *connection) {
-    const uint64_t half = messenger->settings.queue_bytes_max / 2;
     for (enum queue_kind kind = QUEUE_MAIN; kind < QUEUE_KINDS; kind++) {
         const struct send_queue *queue = &connection->queues[kind];
-        if (queue->wants_writable && queue->unsent_bytes <= half) {
+        if (queue->wants_writable && is_half_empty(queue)) {
             connection_drained(messenger, connection, kind);
         }
     }
-    if (connection->is_input_paused && connection->queues[QUEUE_MAIN].unsent_bytes <= half) {
+    if (connection->is_input_paused && is_half_empty(&connection->queues[QUEUE_MAIN])) {
         connection->is_input_paused = false;
         list_insert_last(&messenger->receiving, &connection->receiving);
     }
@@ -120,6 +144,7 @@ void outbox_withdraw(struct henge_messenger *messenger, const struct request *re
         block = block->next;
     }
     ASSERT(block->bytes == 0);
+    request->connection->requests_withdrawn += request->queue == QUEUE_MAIN;
     const uint64_t bytes = bytes_at(block, request->offset);
     if (block->part == RECORD_WHOLE && block->withdrawn_bytes + bytes < block->text_bytes) {
         /* Other requests refer to their offsets, so the gap stays until the block is sealed. */
@@ -388,7 +413,7 @@ static void message_copy(struct henge_messenger *messenger, struct connection *c
         queue->last->part = RECORD_PART;
         block_fill(messenger, connection, kind, message, RECORD_TEXT_MAX,
                    connection->blocks_made < burst_end);
-        block_append(connection, queue, block_take(messenger));
+        block_append(messenger, connection, queue, block_take(messenger));
         queue->last->part = RECORD_LAST_PART;
     }
     block_fill(messenger, connection, kind, message, (uint32_t)bytes, true);
@@ -429,7 +454,7 @@ static bool block_prepare(struct henge_messenger *messenger, struct connection *
     if (block == NULL) {
         return false;
     }
-    block_append(connection, queue, block);
+    block_append(messenger, connection, queue, block);
     if (connection->is_writing) {
         yield_after_record(messenger, block->text_capacity);
     }
@@ -458,6 +483,7 @@ enum henge_status outbox_add_split(struct henge_messenger *messenger, struct con
     } else {
         message_copy(messenger, connection, kind, message, bytes);
     }
+    limit_update(messenger, &connection->queues[QUEUE_MAIN]);
     write_in_next_poll(messenger, connection);
     return HENGE_OK;
 }

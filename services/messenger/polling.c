@@ -1,6 +1,7 @@
 /* services/messenger/polling.c - a messenger's event loop: transport callbacks and timers. */
 #include "base/assert.h"
 #include "base/clock.h"
+#include "services/messenger/closing.h"
 #include "services/messenger/links.h"
 #include "services/messenger/limit_log.h"
 #include "services/messenger/messenger_internal.h"
@@ -8,7 +9,8 @@
 
 static bool has_events(const struct henge_messenger *messenger) {
     return !list_is_empty(&messenger->receiving) || !list_is_empty(&messenger->ended) ||
-           !list_is_empty(&messenger->writable) || broadcasts_are_waiting(messenger);
+           !list_is_empty(&messenger->writable) || broadcasts_are_waiting(messenger) ||
+           messenger->finish.state == FINISH_EVENT_DUE;
 }
 
 /* Transport callbacks. */
@@ -17,9 +19,9 @@ static bool has_events(const struct henge_messenger *messenger) {
  * messenger when it is due. So the runtime has to report new work. */
 static void notify_loop(const struct henge_messenger *messenger) {
     if (messenger->shares_transport &&
-        (has_events(messenger) || !list_is_empty(&messenger->unattended) ||
-         !list_is_empty(&messenger->unexecuted) || !list_is_empty(&messenger->retrying) ||
-         !list_is_empty(&messenger->sending))) {
+        (has_events(messenger) || closing_is_in_progress(messenger) ||
+         !list_is_empty(&messenger->unattended) || !list_is_empty(&messenger->unexecuted) ||
+         !list_is_empty(&messenger->retrying) || !list_is_empty(&messenger->sending))) {
         messenger->io.loop->has_messenger_work = true;
     }
 }
@@ -144,7 +146,7 @@ static void process_inbox(struct henge_messenger *messenger) {
 static uint64_t deadline(const struct henge_messenger *messenger) {
     return time_earlier(
         time_earlier(requests_deadline(messenger), connections_retry_deadline(messenger)),
-        sampler_deadline(messenger));
+        time_earlier(sampler_deadline(messenger), closing_deadline(messenger)));
 }
 
 /* A connection with more than a burst of bulk data returns to the list for the next poll. */
@@ -167,6 +169,7 @@ static void poll_once(struct henge_messenger *messenger, uint64_t now_ns, uint64
     retries_step(messenger, now_ns);
     connections_retry(messenger, now_ns);
     flush(messenger);
+    closing_step(messenger, now_ns);
     if (until_ns > now_ns) {
         until_ns =
             has_pending_work(messenger) ? now_ns : time_earlier(until_ns, deadline(messenger));
@@ -209,6 +212,7 @@ enum henge_status henge_messenger_poll(struct henge_messenger *messenger, uint64
         poll_once(messenger, now_ns, now_ns);
     }
     finish_reconnecting(messenger, now_ns);
+    closing_step(messenger, now_ns); /* the callbacks may have completed what it waits for */
     *next_ns_out = next_poll_ns(messenger, now_ns);
     return HENGE_OK;
 }
@@ -223,6 +227,7 @@ enum henge_status henge_messenger_flush(struct henge_messenger *messenger, uint6
     messenger_unlend(messenger);
     sampler_step(messenger, now_ns); /* new requests start its timer */
     flush(messenger);
+    closing_step(messenger, now_ns);
     if (!messenger->shares_transport) {
         transport_submit(messenger->transport);
         yield_if_needed(messenger, now_ns);

@@ -4,6 +4,7 @@
  * event. The next read starts only once all input has been processed. An application that falls
  * behind therefore slows its senders down, and nothing accumulates here. */
 #include "base/assert.h"
+#include "services/messenger/closing.h"
 #include "services/messenger/messenger_internal.h"
 #include "services/messenger/yielding.h"
 #include "services/messenger/primary_route.h"
@@ -236,6 +237,13 @@ static bool is_mine(struct henge_messenger *messenger, const struct messenger_he
     return is_owner;
 }
 
+static void reject(struct henge_messenger *messenger, struct connection *connection,
+                   uint32_t number, uint8_t flags) {
+    const struct messenger_header header = {
+        .kind = MESSAGE_REJECT, .flags = flags, .number = number};
+    (void)outbox_add(messenger, connection, &header, NULL, NULL);
+}
+
 /* Returns a message to its sender, but only once: the second time, a request is rejected and a
  * one-way message is dropped. */
 static void return_to_sender(struct henge_messenger *messenger, struct connection *connection,
@@ -246,9 +254,7 @@ static void return_to_sender(struct henge_messenger *messenger, struct connectio
         header.payload_bytes += HENGE_NAME_BYTES;
         (void)outbox_add(messenger, connection, &header, owner, incoming->payload);
     } else if (header.number != 0) {
-        header = (struct messenger_header){
-            .kind = MESSAGE_REJECT, .flags = MESSAGE_IS_STALE, .number = header.number};
-        (void)outbox_add(messenger, connection, &header, NULL, NULL);
+        reject(messenger, connection, header.number, MESSAGE_IS_STALE);
     }
 }
 
@@ -269,9 +275,15 @@ static const struct henge_message_event no_event;
 static bool from_client(struct henge_messenger *messenger, struct connection *connection,
                         const struct incoming *incoming, struct henge_message_event *event_out) {
     const struct messenger_header *header = &incoming->header;
+    connection->requests_read += header->number != 0;
     if (header->owners > 0 && !accept_or_return(messenger, connection, *incoming)) {
         return false;
     }
+    if (header->number != 0 && messenger->finish.state != FINISH_NOT_BEGUN) {
+        reject(messenger, connection, header->number, 0);
+        return false;
+    }
+    connection->requests_unanswered += header->number != 0;
     *event_out = no_event;
     event_out->type = header->number != 0 ? HENGE_REQUEST_RECEIVED : HENGE_MESSAGE_RECEIVED;
     event_out->is_routed = header->owners > 0;
@@ -327,25 +339,28 @@ static bool from_server(struct henge_messenger *messenger, struct connection *co
     return true;
 }
 
-/* Handles a message that produces no event on this side. Returns false on a protocol error. */
+/* Handles a message that produces no event on this side. Returns false if the connection must be closed. */
 SLOW_PATH static bool handle_control(struct henge_messenger *messenger,
-                                     struct connection *connection, uint8_t kind) {
+                                     struct connection *connection, struct incoming incoming) {
+    const uint8_t kind = incoming.header.kind;
     if (connection->is_server) {
         return kind == MESSAGE_PING && outbox_add_control(messenger, connection, MESSAGE_PONG);
     }
     if (kind == MESSAGE_PONG) {
         connection_ponged(messenger, connection);
+    } else if (kind == MESSAGE_GOODBYE && incoming.header.payload_bytes == sizeof(uint64_t)) {
+        sampler_connection_failed(messenger, connection); /* its process may be about to exit */
+        goodbye_received(messenger, connection, load_u64(incoming.payload));
     }
     return kind == MESSAGE_PONG;
 }
 
 /* Requests are delivered only while their replies would be accepted, so a client that does not read
  * its replies gets no further requests through. */
-static bool is_input_paused(const struct henge_messenger *messenger,
-                            const struct connection *connection) {
+static bool is_input_paused(const struct connection *connection) {
     const struct send_queue *queue = &connection->queues[QUEUE_MAIN];
     return connection->is_server &&
-           (queue->unsent_bytes >= messenger->settings.queue_bytes_max || queue->wants_writable);
+           (queue->unsent_bytes >= queue->limit_bytes || queue->wants_writable);
 }
 
 /* Returns false, after removing the connection from messenger.receiving, if its input contains no
@@ -354,7 +369,7 @@ static bool receive_from(struct henge_messenger *messenger, struct connection *c
                          struct henge_message_event *event_out) {
     struct incoming incoming;
     enum input_result result = INPUT_MESSAGE;
-    while (result == INPUT_MESSAGE && !is_input_paused(messenger, connection)) {
+    while (result == INPUT_MESSAGE && !is_input_paused(connection)) {
         result = message_next(messenger, connection, &incoming);
         if (result != INPUT_MESSAGE) {
             break;
@@ -362,7 +377,8 @@ static bool receive_from(struct henge_messenger *messenger, struct connection *c
         const uint8_t kind = incoming.header.kind;
         if (connection->is_server ? kind != MESSAGE_PLAIN
                                   : kind < MESSAGE_REPLY || kind > MESSAGE_RETURN) {
-            result = handle_control(messenger, connection, kind) ? INPUT_MESSAGE : INPUT_INVALID;
+            result =
+                handle_control(messenger, connection, incoming) ? INPUT_MESSAGE : INPUT_INVALID;
         } else if (connection->is_server
                        ? from_client(messenger, connection, &incoming, event_out)
                        : from_server(messenger, connection, &incoming, event_out)) {
@@ -439,6 +455,18 @@ SLOW_PATH static void take_writable(struct henge_messenger *messenger,
     }
 }
 
+static enum henge_status take_finished(struct henge_messenger *messenger,
+                                       struct henge_message_event *event_out) {
+    if (messenger->finish.state != FINISH_EVENT_DUE) {
+        return HENGE_EMPTY;
+    }
+    messenger->finish.state = FINISH_REPORTED;
+    *event_out = (struct henge_message_event){.type = HENGE_MESSENGER_FINISHED,
+                                              .status = messenger->finish.status,
+                                              .slot = HENGE_NO_SLOT};
+    return HENGE_OK;
+}
+
 struct shared_bytes *messenger_event_buffer(const struct henge_messenger *messenger) {
     return messenger->lent;
 }
@@ -457,7 +485,7 @@ HOT_PATH enum henge_status henge_messenger_next(struct henge_messenger *messenge
         return HENGE_OK;
     } else if (!receive_next(messenger, event_out)) {
         if (list_is_empty(&messenger->ended)) {
-            return HENGE_EMPTY;
+            return take_finished(messenger, event_out);
         }
         take_ended(messenger, event_out); /* processing the input has completed a request */
     }

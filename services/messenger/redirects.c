@@ -46,7 +46,7 @@ static void request_redirect(struct henge_messenger *messenger, struct request *
                                    ? HENGE_TIMEOUT
                                    : connection_to_name(messenger, name, service, &target);
     if (status == HENGE_OK) {
-        status = connection_is_full(messenger, target, QUEUE_MAIN)
+        status = connection_is_full(target, QUEUE_MAIN)
                      ? HENGE_FULL
                      : outbox_add(messenger, target, header, NULL, payload);
     }
@@ -69,7 +69,7 @@ SLOW_PATH void message_redirect(struct henge_messenger *messenger, struct connec
         request_redirect(messenger, request, &header, name, payload);
     } else if (connection_to_name(messenger, name, source->service, &target) == HENGE_OK &&
                outbox_add(messenger, target, &header, NULL, payload) == HENGE_OK &&
-               connection_is_full(messenger, target, QUEUE_MAIN)) {
+               connection_is_full(target, QUEUE_MAIN)) {
         throttle(source, target);
     }
 }

@@ -114,6 +114,7 @@ struct request *request_begin(struct henge_messenger *messenger, uint64_t deadli
         id++;
     }
     messenger->last_id = id;
+    messenger->requests_count++;
     messenger->by_number[id & messenger->number_mask] = request;
     request->id = id;
     request->context = context;
@@ -129,6 +130,7 @@ void request_attach(struct henge_messenger *messenger, struct request *request,
     request->connection = connection;
     request->slot = connection->slot;
     request->queue = kind;
+    request->sequence = kind == QUEUE_MAIN ? ++connection->requests_queued : 0;
     if (last != NULL && last->part == RECORD_WHOLE) {
         request->block = last->number;
         request->offset = last->text_bytes - (uint32_t)bytes;
@@ -201,6 +203,7 @@ void request_fail(struct henge_messenger *messenger, struct request *request,
 void request_release(struct henge_messenger *messenger, struct request *request) {
     retry_drop(messenger, request);
     messenger->by_number[request->id & messenger->number_mask] = NULL;
+    messenger->requests_count--;
     deadline_clear(messenger, request);
     list_remove(&request->link);
     list_insert_after(&messenger->free_requests, &request->link);

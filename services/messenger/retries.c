@@ -69,7 +69,7 @@ static enum henge_status attempt(struct henge_messenger *messenger, struct reque
     if (status != HENGE_OK) {
         return status;
     }
-    if (connection_is_full(messenger, connection, QUEUE_MAIN)) {
+    if (connection_is_full(connection, QUEUE_MAIN)) {
         return HENGE_FULL;
     }
     struct messenger_header header = retry->header;

@@ -75,7 +75,8 @@ struct send_queue {
     /* Whole records count against the main queue, wherever they wait. So large messages cannot
      * use up the capacity for small ones. */
     uint64_t unsent_bytes;
-    bool wants_writable; /* a call has returned HENGE_FULL */
+    uint64_t limit_bytes; /* queue_bytes_max, or less: see limit_update in outbox.c */
+    bool wants_writable;  /* a call has returned HENGE_FULL */
 };
 
 #endif

@@ -174,7 +174,7 @@ HOT_PATH SLOW_PATH enum henge_status henge_send_with_header(struct henge_messeng
         return HENGE_FULL;
     }
     const struct messenger_header wire_header = header_of(message, header_bytes);
-    return connection_is_full(messenger, connection, QUEUE_MAIN)
+    return connection_is_full(connection, QUEUE_MAIN)
                ? HENGE_FULL
                : put(messenger, connection, QUEUE_MAIN, &wire_header,
                      (struct payload){header, header_bytes, message->payload, NULL});
@@ -188,7 +188,7 @@ HOT_PATH enum henge_status henge_send(struct henge_messenger *messenger,
         messenger->forks == registry_forks() && has_valid_sizes(messenger, message)
             ? cached_connection(messenger, message)
             : NULL;
-    if (connection != NULL && !connection_is_full(messenger, connection, QUEUE_MAIN)) {
+    if (connection != NULL && !connection_is_full(connection, QUEUE_MAIN)) {
         const struct messenger_header wire_header = {.kind = MESSAGE_PLAIN,
                                                      .payload_bytes = message->payload_bytes};
         if (outbox_append(connection, &wire_header, (struct payload){.rest = message->payload})) {
@@ -263,7 +263,7 @@ static enum henge_status request_send(struct henge_messenger *messenger, enum or
     enum henge_status failure = connection_for(messenger, message, &connection);
     struct messenger_header wire_header = header_of(message, parts.header_bytes);
     enum queue_kind kind = order == ORDER_PUBLIC ? QUEUE_MAIN : queue_by_size(&wire_header);
-    if (failure == HENGE_OK && connection_is_full(messenger, connection, kind)) {
+    if (failure == HENGE_OK && connection_is_full(connection, kind)) {
         failure = HENGE_FULL;
     }
     if (failure != HENGE_OK && !(has_retries(message) && retry_may_help(message, failure))) {
@@ -386,12 +386,14 @@ static enum henge_status answer(struct henge_messenger *messenger, uint64_t id,
             return HENGE_NOT_FOUND;
         }
     }
-    if (connection_is_full(messenger, connection, kind)) {
+    if (connection_is_full(connection, kind)) {
         atomic_fetch_add_explicit(&messenger->env->counters->replies_refused, 1,
                                   memory_order_relaxed);
         return HENGE_FULL;
     }
-    return put(messenger, connection, kind, wire_header, payload);
+    const enum henge_status status = put(messenger, connection, kind, wire_header, payload);
+    connection->requests_unanswered -= status == HENGE_OK;
+    return status;
 }
 
 static enum henge_status reply(struct henge_messenger *messenger, uint64_t id, enum queue_kind kind,

@@ -2,25 +2,35 @@
 #include "services/messenger/messenger_internal.h"
 #include "services/messenger/primary_route.h"
 
+/* A node that has left gets no updates, so it must not keep routing by its view. */
+static bool has_left_long_ago(const struct henge_messenger *messenger) {
+    return messenger->left_ns != TIME_NEVER &&
+           env_now_ns(messenger->env) >= messenger->left_ns + LEAVE_GRACE_NS;
+}
+
 enum henge_status connection_to(struct henge_messenger *messenger, const struct henge_view *view,
                                 uint32_t slot, uint64_t generation, uint16_t service,
                                 struct connection **connection_out) {
     struct henge_member member;
     const uint32_t *stream = map_find(&messenger->by_member, target_key(slot, service));
     struct connection *connection = stream != NULL ? connection_find(messenger, *stream) : NULL;
-    *target_entry(messenger, slot, service) = connection;
     if (connection == NULL) {
         if (henge_members_by_slot(view, slot, &member) != HENGE_OK ||
             (generation != 0 && generation != member.generation)) {
             return HENGE_NOT_FOUND;
         }
         if (member.status == HENGE_DEAD || member.status == HENGE_LEFT ||
+            has_left_long_ago(messenger) ||
             !networks_contain(messenger->io.networks, &member.address)) {
             return HENGE_GONE;
         }
         connection = connection_open(messenger, &member, service);
     } else if (generation != 0 && generation != connection->generation) {
         return HENGE_NOT_FOUND;
+    } else if (connection->close_ns != TIME_NEVER) { /* the member has left */
+        return HENGE_GONE;
+    } else {
+        *target_entry(messenger, slot, service) = connection;
     }
     *connection_out = connection;
     return connection != NULL ? HENGE_OK : HENGE_FULL;

@@ -125,6 +125,9 @@ void messenger_check_view(struct henge_messenger *messenger, const struct henge_
     messenger->is_managed = henge_view_epoch(view) != 0;
     if (henge_members_by_slot(view, henge_view_self(view), &self) == HENGE_OK) {
         messenger->generation = self.generation;
+        messenger->left_ns = self.status == HENGE_LEFT
+                                 ? time_earlier(messenger->left_ns, env_now_ns(messenger->env))
+                                 : TIME_NEVER;
     }
     connections_check(messenger, view);
 }

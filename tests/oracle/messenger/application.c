@@ -13,7 +13,8 @@ static void check_send_status(struct member *member, const struct entry *plan,
     expect(status != HENGE_OK || !has_no_request_left, LIMITS, "requests_max is exceeded");
     expect(status != HENGE_GONE || is_target_gone, MEMBER_GONE, "sending to member %d returned %s",
            plan->target, henge_status_text(status));
-    if (status == HENGE_FULL && !has_no_request_left && !oracle.has_few_connections) {
+    if (status == HENGE_FULL && !has_no_request_left && !oracle.has_few_connections &&
+        !plan->retries) {
         member->awaits_room |= 1u << plan->target;
     }
 }
@@ -41,6 +42,8 @@ enum henge_status application_send(struct member *member, struct entry plan, uin
         !member_find(member, plan.target, &target)) {
         return HENGE_NOT_FOUND;
     }
+    plan.retries =
+        plan.kind == ENTRY_REQUEST && plan.is_routed && plan.may_redirect && index % 3 == 0;
     /* Every other payload is passed as a header and a value. */
     const uint8_t *payload = ledger_payload(index, plan.bytes);
     const size_t header_bytes = index % 2 == 0 ? 0 : index % (plan.bytes + 1);
@@ -51,6 +54,7 @@ enum henge_status application_send(struct member *member, struct entry plan, uin
                                           .owner = owner,
                                           .owners = plan.owners,
                                           .no_redirect = !plan.may_redirect,
+                                          .retries = plan.retries,
                                           .slot = target.slot,
                                           .timeout_ms = timeout_ms,
                                           .payload = payload + header_bytes,
@@ -95,6 +99,9 @@ static enum henge_status answer(struct member *member, struct held_request reque
     if (one_in(10)) {
         const enum henge_status status = henge_reject(member->messenger, request.id);
         entry->is_rejected = status == HENGE_OK;
+        if (entry->is_rejected && entry->retries) { /* only now may it arrive again */
+            entry->receivers = 0;
+        }
         return status;
     }
     entry->reply_bytes = one_in(4) ? entry->bytes : PAYLOAD_BYTES_MIN + draw(100);

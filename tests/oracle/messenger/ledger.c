@@ -129,8 +129,8 @@ static void check_destination(const struct member *receiver, const struct entry 
            INTEGRITY, "message %u has the wrong hash", index);
     expect(!entry->is_routed || is_owner(receiver, entry), OWNERSHIP,
            "message %u was delivered by member %d, which does not own its key", index, number);
-    if (entry->may_redirect && oracle.has_ring_changes) {
-        return; /* A redirected message is exempt from the order. */
+    if (entry->retries || (entry->may_redirect && oracle.has_ring_changes)) {
+        return; /* A message that is retried or redirected is exempt from the order. */
     }
     expect(entry->target == number, OWNERSHIP, "message %u for member %d went to member %d", index,
            entry->target, number);
@@ -180,14 +180,14 @@ static bool is_undisturbed(const struct entry *entry) {
 
 static void check_failure(struct entry *entry, const struct henge_message_event *event) {
     const uint32_t index = (uint32_t)(entry - oracle.entries);
-    if (event->status == HENGE_REFUSED && entry->is_rejected) {
+    if (event->status == HENGE_REFUSED && entry->is_rejected && !entry->retries) {
         expect(!event->in_doubt, IN_DOUBT, "request %u was rejected, but is in doubt", index);
         return;
     }
     entry->is_safe_to_retry = !event->in_doubt;
     expect(event->in_doubt || entry->receivers == 0, IN_DOUBT,
            "request %u was delivered, but failed with in_doubt = false", index);
-    if (event->status == HENGE_TIMEOUT) {
+    if (event->status == HENGE_TIMEOUT || (entry->retries && !event->in_doubt)) {
         expect(oracle.now_ms + CLOCK_SLACK_MS >= entry->deadline_ms, COMPLETION,
                "request %u timed out early", index);
         return;
@@ -239,8 +239,9 @@ void ledger_check_open_requests(const struct member *sender) {
                                     target->generation > entry->target_generation)) {
             entry->gone_ms = oracle.now_ms;
         }
-        expect(entry->gone_ms == 0 || oracle.now_ms <= entry->gone_ms + VIEW_LAG_MS, MEMBER_GONE,
-               "request %u is still open, but its receiver is gone", sender->open[i]);
+        const uint64_t grace_ms = target->status == HENGE_LEFT ? LEAVE_GRACE_MS : 0;
+        expect(entry->gone_ms == 0 || oracle.now_ms <= entry->gone_ms + grace_ms + VIEW_LAG_MS,
+               MEMBER_GONE, "request %u is still open, but its receiver is gone", sender->open[i]);
     }
     expect((uint32_t)__builtin_popcount(looked_up) <= sender->options.connections_max, LIMITS,
            "member %d has more connections than connections_max", number_of(sender));

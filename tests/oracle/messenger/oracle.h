@@ -24,6 +24,7 @@ enum {
     PATIENT_MS = 600000, /* a timeout that is longer than any stall */
     /* Blocking calls advance the runtime's clock slightly beyond the oracle's. */
     CLOCK_SLACK_MS = 20,
+    LEAVE_GRACE_MS = 5000,
     VIEW_LAG_MS = 200, /* a member's status is visible before the view that the messenger follows */
     NO_MEMBER = -1
 };
@@ -54,7 +55,7 @@ struct entry {
     int sender, target;
     uint32_t sender_instance; /* member.instance at the time of the call */
     uint64_t target_generation;
-    bool is_routed, may_redirect;
+    bool is_routed, may_redirect, retries;
     uint32_t owners;
     uint64_t hash;
     uint32_t bytes, reply_bytes;
