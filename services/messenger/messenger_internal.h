@@ -554,6 +554,9 @@ void retries_step(struct henge_messenger *messenger, uint64_t now_ns);
  * target accepts. */
 enum henge_status target_slot(const struct henge_view *view, const struct henge_message *message,
                               uint32_t *slot_out);
+static inline uint64_t target_generation(const struct henge_message *message) {
+    return message->target == HENGE_TO_MEMBER ? message->generation : 0;
+}
 /* Finds the connection to a member, or opens one. Call it inside a read-side critical section. */
 enum henge_status connection_to(struct henge_messenger *messenger, const struct henge_view *view,
                                 uint32_t slot, uint64_t generation, uint16_t service,

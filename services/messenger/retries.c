@@ -54,8 +54,8 @@ static enum henge_status next_connection(struct henge_messenger *messenger,
         status = slot != HENGE_NO_SLOT ? HENGE_OK : HENGE_EMPTY;
     }
     if (status == HENGE_OK) {
-        status = connection_to(messenger, view, slot, retry->message.generation, retry->service,
-                               connection_out);
+        status = connection_to(messenger, view, slot, target_generation(&retry->message),
+                               retry->service, connection_out);
     }
     henge_reader_end(messenger->reader);
     return status;

@@ -31,12 +31,50 @@ struct retry_pool {
     uint64_t large_bytes, large_bytes_max; /* the copy that reaches the limit is still made */
 };
 
+/* The slow paths of the next two functions. */
+enum henge_status retry_allocate(struct retry_pool *pool, uint64_t payload_bytes,
+                                 struct retry **retry_out);
+void retry_release_large(struct retry_pool *pool, struct retry *retry);
+
 /* `prefix` is the part of the header's payload that precedes the message's. Returns HENGE_FULL or
  * HENGE_NO_MEMORY on failure. The caller sets the service and the deadline. */
-enum henge_status retry_create(struct retry_pool *pool, const struct henge_message *message,
-                               const struct messenger_header *header, const void *prefix,
-                               struct retry **retry_out);
-void retry_release(struct retry_pool *pool, struct retry *retry);
+static inline enum henge_status retry_create(struct retry_pool *pool,
+                                             const struct henge_message *message,
+                                             const struct messenger_header *header,
+                                             const void *prefix, size_t prefix_bytes,
+                                             struct retry **retry_out) {
+    if (pool->free != NULL && header->payload_bytes <= RETRY_SMALL_BYTES) {
+        *retry_out = pool->free;
+        pool->free = pool->free->next_free;
+    } else {
+        const enum henge_status status = retry_allocate(pool, header->payload_bytes, retry_out);
+        if (status != HENGE_OK) {
+            return status;
+        }
+    }
+    struct retry *retry = *retry_out;
+    retry->message = *message;
+    retry->header = *header;
+    retry->cause = HENGE_OK;
+    retry->backoffs = retry->tried_count = 0;
+    if (prefix_bytes > 0) {
+        memcpy(retry->payload, prefix, prefix_bytes);
+    }
+    if (message->payload_bytes > 0) {
+        memcpy(retry->payload + prefix_bytes, message->payload, message->payload_bytes);
+    }
+    return HENGE_OK;
+}
+
+static inline void retry_release(struct retry_pool *pool, struct retry *retry) {
+    if (retry->header.payload_bytes > RETRY_SMALL_BYTES) {
+        retry_release_large(pool, retry);
+    } else {
+        retry->next_free = pool->free;
+        pool->free = retry;
+    }
+}
+
 /* All copies must have been released. */
 void retry_pool_deinit(struct retry_pool *pool);
 
@@ -50,7 +88,7 @@ static inline bool retry_may_help(const struct henge_message *message, enum heng
 /* Recording the generation keeps a request for one member from reaching its slot's next user. */
 static inline void retry_note_attempt(struct retry *retry, uint32_t slot, uint64_t generation) {
     retry->tried[retry->tried_count++] = (uint16_t)slot;
-    retry->message.generation = retry->message.target == HENGE_TO_MEMBER ? generation : 0;
+    retry->message.generation = generation;
 }
 
 #endif

@@ -230,13 +230,13 @@ static bool has_retries(const struct henge_message *message) {
 }
 
 /* Gives the request a copy of itself. `connection` is NULL if the first attempt has failed. */
-static enum henge_status keep_for_retries(struct henge_messenger *messenger,
-                                          struct request *request,
-                                          const struct henge_message *message,
-                                          const struct messenger_header wire_header,
-                                          const void *header, const struct connection *connection) {
+static enum henge_status
+keep_for_retries(struct henge_messenger *messenger, struct request *request,
+                 const struct henge_message *message, const struct messenger_header wire_header,
+                 const struct message_parts parts, const struct connection *connection) {
     const enum henge_status status =
-        retry_create(&messenger->retry_pool, message, &wire_header, header, &request->retry);
+        retry_create(&messenger->retry_pool, message, &wire_header, parts.header,
+                     parts.header_bytes, &request->retry);
     if (status != HENGE_OK) {
         return status;
     }
@@ -277,10 +277,9 @@ static enum henge_status request_send(struct henge_messenger *messenger, enum or
     wire_header.number = (uint32_t)request->id;
     wire_header.timeout_ms = timeout_ms;
     enum henge_status status =
-        has_retries(message)
-            ? keep_for_retries(messenger, request, message, wire_header, parts.header,
-                               failure == HENGE_OK ? connection : NULL)
-            : HENGE_OK;
+        has_retries(message) ? keep_for_retries(messenger, request, message, wire_header, parts,
+                                                failure == HENGE_OK ? connection : NULL)
+                             : HENGE_OK;
     if (status == HENGE_OK && failure == HENGE_OK) {
         kind = order == ORDER_AFTER_ALL && kind == QUEUE_MAIN ? outbox_rear(connection) : kind;
         status =

@@ -72,12 +72,12 @@ SLOW_PATH enum henge_status target_connection(struct henge_messenger *messenger,
                                               struct connection **connection_out) {
     const struct henge_view *view;
     uint32_t slot = HENGE_NO_SLOT;
-    const uint64_t generation = message->target == HENGE_TO_MEMBER ? message->generation : 0;
     henge_reader_begin(messenger->reader, &view);
     messenger_check_view(messenger, view);
     enum henge_status status = target_slot(view, message, &slot);
     if (status == HENGE_OK) {
-        status = connection_to(messenger, view, slot, generation, service, connection_out);
+        status = connection_to(messenger, view, slot, target_generation(message), service,
+                               connection_out);
     }
     henge_reader_end(messenger->reader);
     return status;
