@@ -132,8 +132,8 @@ henge_messenger_create(struct henge_node *node, const struct henge_messenger_opt
                        struct henge_messenger **messenger_out);
 
 /* Begins a graceful stop. The messenger accepts no more connections, and rejects new requests
- * without an event. Keep polling, replying and sending until HENGE_MESSENGER_FINISHED, which follows
- * within timeout_ms, and then destroy it. Further calls have no effect. [non-blocking] */
+ * without an event. Keep polling, replying and sending until HENGE_MESSENGER_FINISHED, which
+ * follows within timeout_ms, and then destroy it. Further calls have no effect. [non-blocking] */
 HENGE_PUBLIC void henge_messenger_finish(struct henge_messenger *messenger, unsigned timeout_ms);
 
 /* Closes all connections and frees the messenger. Requests in flight are dropped without an event,

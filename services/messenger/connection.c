@@ -265,9 +265,9 @@ static bool look_up(const struct connection *connection, const struct henge_view
            henge_members_find(view, connection->name, member_out) == HENGE_OK;
 }
 
-/* A peer that has restarted or been forgotten counts as dead. A restarted member may connect before this
- * node's view shows its new generation. A member that was forgotten and has returned may have a new
- * slot, while by_member still has the old one, which may since have been reassigned. */
+/* A peer that has restarted or been forgotten counts as dead. A restarted member may connect before
+ * this node's view shows its new generation. A member that was forgotten and has returned may have
+ * a new slot, while by_member still has the old one, which may since have been reassigned. */
 static enum henge_member_status peer_status(struct connection *connection,
                                             const struct henge_view *view) {
     struct henge_member member;

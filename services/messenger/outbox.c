@@ -73,8 +73,8 @@ static void block_remove(struct henge_messenger *messenger, struct connection *c
     block_give(messenger, block);
 }
 
-/* While the queues together exceed their limit, each gets one block's worth. That keeps a connection
- * busy whose peer reads, so slow members cannot block the others.
+/* While the queues together exceed their limit, each gets one block's worth. That keeps a
+ * connection busy whose peer reads, so slow members cannot block the others.
  *
  * A queue's limit changes only when a message is added to it. So if it had space when a request was
  * delivered, it still has when the application replies. */

@@ -339,7 +339,7 @@ static bool from_server(struct henge_messenger *messenger, struct connection *co
     return true;
 }
 
-/* Handles a message that produces no event on this side. Returns false if the connection must be closed. */
+/* Handles a message that produces no event on this side. Returns false to close the connection. */
 SLOW_PATH static bool handle_control(struct henge_messenger *messenger,
                                      struct connection *connection, struct incoming incoming) {
     const uint8_t kind = incoming.header.kind;

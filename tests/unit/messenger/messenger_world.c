@@ -58,10 +58,10 @@ static void work(const struct world *world) {
     }
 }
 
-static void await_ring(const struct world *world, struct henge_reader *reader, uint32_t members) {
+void world_await_ring(const struct world *world, uint32_t viewer, uint32_t members) {
     const uint64_t end_ns = clock_monotonic_ns() + 30 * NS_PER_S;
-    while (ring_members(reader) != members) {
-        cr_assert_lt(clock_monotonic_ns(), end_ns, "the ring does not have all members");
+    while (ring_members(world->readers[viewer]) != members) {
+        cr_assert_lt(clock_monotonic_ns(), end_ns, "the ring has another number of members");
         work(world);
         nodes_sleep_ms(1);
     }
@@ -90,7 +90,7 @@ void world_begin(struct world *world, uint32_t nodes, const struct world_options
         cr_assert_eq(henge_reader_create(world->nodes[i], "test", &world->readers[i]), HENGE_OK);
     }
     for (uint32_t i = 0; i < nodes; i++) {
-        await_ring(world, world->readers[i], nodes);
+        world_await_ring(world, i, nodes);
         cr_assert_eq(henge_messenger_create(world->nodes[i], &messenger, &world->messengers[i]),
                      HENGE_OK);
     }

@@ -27,6 +27,9 @@ struct world_options {
 void world_begin(struct world *world, uint32_t nodes, const struct world_options *options);
 void world_end(struct world *world);
 
+/* Waits until the ring in that node's view has this many members. */
+void world_await_ring(const struct world *world, uint32_t viewer, uint32_t members);
+
 /* How many lines of the log contain the text. */
 uint32_t world_logged(const char *text);
 /* The slot of a node in the view of another one. */

@@ -75,10 +75,10 @@ static void expect_finished(uint32_t polled, enum henge_status status) {
 
 static void leave(void) {
     cr_assert_eq(henge_node_leave(world.nodes[STOPPER], NODES_WAIT_MS), HENGE_OK);
-    cr_assert(nodes_wait_count(world.nodes[STAYER], HENGE_LEFT, 1));
-    cr_assert(nodes_wait_count(world.nodes[STOPPER], HENGE_LEFT, 1));
-    poll_after(STAYER, 0);
-    poll_after(STOPPER, 0);
+    for (uint32_t node = 0; node < 2; node++) {
+        world_await_ring(&world, node, 1);
+        poll_after(node, 0);
+    }
 }
 
 static struct connection *only_connection(uint32_t node) {
