@@ -55,7 +55,7 @@
  * make it DRAINING (henge_node_set_ring_state) and wait for DRAINED. A member that dies or leaves
  * without a drain counts as a holder until it returns or is evicted (henge_node_evict). All this
  * survives a restart in data_dir, which belongs to one member. An engine that writes with quorums
- * should also set has_quorum_writes.
+ * should also set has_quorum_writes. A cache sets is_expendable, which waives both guarantees.
  *
  * If drains, weights or health would leave fewer owners than replicas, enough members withdraw
  * those changes by themselves, and none gives up its data meanwhile. docs/transfers.md and
@@ -143,6 +143,30 @@ struct henge_transfers_options {
      * is_restored is set. One that returns after a start with is_empty counts as the disk that it
      * was before. */
     uint64_t data_id;
+    /* A missing key does no harm, as in a cache, so losing keys is better than waiting for an
+     * operator. It takes effect once all members have set it, and excludes has_quorum_writes:
+     *
+     * - A member that is dead or has left is forgotten when it leaves the ring. Keys without
+     *   another complete copy become misses, and members get a DELETE for their outdated copies of
+     *   those ranges, even if they own them now.
+     * - A forgotten member that returns with its keys is emptied: its fetches are cancelled, and it
+     *   gets a DELETE for all keys before the next FETCH. If it has had a majority throughout, and
+     *   the member that forgot it has not, that one is emptied instead. So an even split empties
+     *   both sides, and a crash empties no survivor.
+     *
+     * The application's part:
+     *
+     * - While the state is HENGE_TRANSFERS_CHECKING, reject reads, writes and other members'
+     *   fetches. It stays so until the DELETE for all keys has been taken.
+     * - A DELETE applies to every key of its range that is stored when the event is taken, and to
+     *   what cancelled fetches still deliver. It may finish in the background. Until it has, serve
+     *   no fetch, begin no later FETCH, and let none of those keys reach a client.
+     * - If keys survive a restart, make sure that a crash cannot undo the DELETE before you call
+     *   henge_transfers_poll again.
+     * - Former owners that stay up still hand off their keys, and keep them for keep_ms. So a
+     *   tombstone is needed until they have deleted them. */
+    bool is_expendable;
+    uint8_t reserved[7]; /* 0 */
 };
 
 enum henge_transfer_event_type {
@@ -151,7 +175,8 @@ enum henge_transfer_event_type {
     /* Delete the keys, if there are any. Every owner has fetched them from this member, and no
      * reader of this process uses a view in which it owned them. This also covers keys that were
      * stored before the process started. The member may own the range again at any time, so spare
-     * the writes that are accepted after the event has been taken. */
+     * the writes that are accepted after the event has been taken. With is_expendable, it also
+     * comes for outdated keys that no owner has fetched, and in ranges that the member owns. */
     HENGE_TRANSFER_DELETE,
     /* This member is DRAINING, and the next owners have all of its keys. Stop accepting writes and
      * leave promptly: after a further ring change, the others would wait for it again. A member
@@ -183,10 +208,11 @@ struct henge_transfer_event {
 };
 
 enum henge_transfers_state {
-    /* Only with has_quorum_writes: a majority has yet to accept the disk, since the member
+    /* With has_quorum_writes: a majority has yet to accept the disk, since the member
      * started, was absent or lost its majority; or its old keys have yet to be deleted; or it
      * replaces another disk, and lacks some of its ranges. Reject all requests for this copy,
-     * including other members' fetches, but carry out the events. */
+     * including other members' fetches, but carry out the events. With is_expendable: the member
+     * is finding out whether it has to be emptied, or has yet to take that DELETE. */
     HENGE_TRANSFERS_CHECKING = 0,
     /* Only with has_quorum_writes: the disk may have keys that have since been deleted, and writes
      * that no other member has. It is neither read nor deleted. Reject all requests, call
@@ -204,7 +230,8 @@ enum henge_transfers_state {
  * in one pair, and all transfers share another of 31 bytes. So one leaves 870 bytes in 62 pairs.
  *
  * HENGE_INVALID: an option is out of range, there is no data_dir although the store is not empty,
- * has_quorum_writes lacks a setting, or only one of data_id and data_version is set.
+ * has_quorum_writes lacks a setting or is combined with is_expendable, or only one of data_id and
+ * data_version is set. Without ring.await_data it succeeds, and raises await_data_missing.
  * HENGE_CONFLICT: another node has transfers in data_dir, that has only another member's state and
  * is_restored is not set, data_id or data_version is refused, or an earlier run was
  * HENGE_TRANSFERS_REFUSED; exit as for that. The call may first wait up to 5 s for the join, to
@@ -322,9 +349,9 @@ HENGE_PUBLIC bool henge_transfers_view_is_settled(const struct henge_transfers *
 
 /* Returns the state of this member's store as of the last henge_transfers_poll. Other members that
  * are down, and fetches of ranges that are already complete, do not affect it. With
- * has_quorum_writes, it becomes CHECKING without a poll as soon as the node notices that it has
- * lost its majority, was absent, or was paused for longer than the others tolerate. No range is
- * complete then. Any thread, until henge_transfers_destroy. [wait-free] */
+ * has_quorum_writes or is_expendable, it becomes CHECKING without a poll as soon as the node
+ * notices that it has lost its majority, was absent, or was paused for longer than the others
+ * tolerate. No range is complete then. Any thread, until henge_transfers_destroy. [wait-free] */
 HENGE_PUBLIC enum henge_transfers_state
 henge_transfers_get_state(const struct henge_transfers *transfers);
 
