@@ -188,6 +188,13 @@ enum mutant {
     MUTANT_JOINER_REMOVED_IN_OUTAGE,
     MUTANT_RETIRED_MEMBER_VOTES,
     MUTANT_VOTE_RELEASED_UNASKED,
+    /* Expendable data; tests/unit/transfers/test_expendable.c. */
+    MUTANT_FORGOTTEN_KEYS_KEPT,
+    MUTANT_MINORITY_EMPTIES_MAJORITY,
+    MUTANT_STRANGERS_FORGOTTEN,
+    MUTANT_MARKS_NOT_INHERITED,
+    MUTANT_MINORITY_NEVER_ASKS,
+    MUTANT_OUTDATED_COPIES_KEPT,
     /* The request path of henge/primary.h. Only the tests in replication/ find these. */
     MUTANT_RESTART_KEEPS_EPOCH,
     MUTANT_DOWN_OWNERS_NOT_COUNTED,

@@ -69,6 +69,7 @@
     NODE(VIEW_FILE_STALE, view_file_stale, WARNING) \
     NODE(SECRET_EXPOSED, secret_exposed, WARNING) \
     NODE(DATA_DIR_MISSING, data_dir_missing, WARNING) \
+    NODE(AWAIT_DATA_MISSING, await_data_missing, WARNING) \
     NODE(DATA_DIR_UNWRITABLE, data_dir_unwritable, WARNING, .hold_ms = UNSAVED_HOLD_MS) \
     NODE(READER_STALLED, reader_stalled, WARNING, .hold_ms = READER_HOLD_MS) \
     NODE(VIEWS_BLOCKED, views_blocked, WARNING, MISROUTES, .hold_ms = READER_HOLD_MS) \

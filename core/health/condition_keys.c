@@ -327,8 +327,10 @@ void keys_unavailable_describe(const struct henge_node *node, struct henge_condi
                     "them are down, have stalled or lack their data: %s",
                     100 * inputs->unavailable,
                     inputs->impaired[0] != '\0' ? inputs->impaired : "former owners");
-    CONDITION_REMEDY(out, "restart those that are down or have stalled, with their data, and wait "
-                          "for the others to fetch theirs; stop no further member");
+    CONDITION_REMEDY(out, "restart those that are down or have stalled, %s; stop no further member",
+                     stores_are_in_memory(node)
+                         ? "and wait for the transfers"
+                         : "with their data, and wait for the others to fetch theirs");
 }
 
 bool engine_stalled_holds(const struct henge_node *node, uint64_t now_ns) {

@@ -5,6 +5,7 @@
 #include "core/health/missing_holders.h"
 #include "core/node/stores/store_rings.h"
 #include "core/runtime/runtime_internal.h"
+#include "membership/state/owner_list.h"
 
 /* The pause after a sample, which keeps its cost constant as the cluster grows. It is a second at
  * 1,000 members, where their markers take longer than that to spread. */
@@ -163,9 +164,17 @@ static void describe_blocked(const struct henge_node *node, const struct tally *
                     "some keys are unavailable, because %s cannot complete its data without %s, "
                     "which is down",
                     tally->blocked, holder != NULL ? holder : "a former owner");
+    const bool is_in_memory = stores_are_in_memory(node);
     if (holder == NULL) {
-        CONDITION_REMEDY(out, "'henge status' on %s names that member; restart it with its data",
-                         tally->blocked);
+        CONDITION_REMEDY(out, "'henge status' on %s names that member; restart it%s",
+                         tally->blocked, is_in_memory ? "" : " with its data");
+        return;
+    }
+    if (is_in_memory) {
+        CONDITION_REMEDY(out,
+                         "restart %s, or repair the network; if it is gone for good, run 'henge "
+                         "evict %s'",
+                         holder, holder);
         return;
     }
     CONDITION_REMEDY(out,
@@ -193,4 +202,31 @@ void data_incomplete_describe(const struct henge_node *node, struct henge_condit
                      "wait for the transfers, and stop no member until 'henge topology ok-to-stop' "
                      "allows it; if they make no progress, check the application and log of %s",
                      tally.slowest);
+}
+
+/* The setting is irrelevant to a member that gets no keys from the gossip ring. */
+bool await_data_missing_holds(const struct henge_node *node, uint64_t) {
+    if (node->config.ring_await_data != 0 || !node->conditions.inputs.transfers.has_own_store) {
+        return false;
+    }
+    const struct henge_view *view = view_set_current(&node->gossip->views);
+    const struct record *record = membership_member(node->gossip->membership, 0)->record;
+    struct markers markers;
+    bool stores_own_keys = false;
+    record_markers(record, &markers);
+    for (uint32_t i = 0; i < markers.count; i++) {
+        const uint32_t role_id = markers.all[i].role_id;
+        stores_own_keys |= role_id == 0 || role_id == store_id_of(node->config.role, "");
+    }
+    return stores_own_keys && record_has_weight(record) && view->topology == nullptr &&
+           node->gossip->installed == nullptr;
+}
+
+void await_data_missing_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    CONDITION_CAUSE(out,
+                    "%s has transfers, but not ring.await_data, so whenever it joins, it owns keys "
+                    "before it has them, and rejects their requests",
+                    node->config.name);
+    CONDITION_REMEDY(out, "set ring.await_data = yes on all members that store data, and restart "
+                          "them one at a time");
 }

@@ -92,3 +92,17 @@ struct name_list missing_holders_of(const struct henge_node *node, const struct 
     }
     return names;
 }
+
+bool stores_are_in_memory(const struct henge_node *node) {
+    const struct henge_view *view = view_set_current(&node->gossip->views);
+    uint32_t stores = 0, in_memory = 0;
+    struct markers markers;
+    for (uint32_t i = 0; view != nullptr && i < view->count; i++) {
+        record_markers(view_member_at(view, i)->record, &markers);
+        stores += markers.count;
+        for (uint32_t k = 0; k < markers.count; k++) {
+            in_memory += markers.all[k].is_in_memory;
+        }
+    }
+    return stores > 0 && in_memory == stores;
+}

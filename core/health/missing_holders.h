@@ -15,5 +15,8 @@ const char *missing_holder_name(const struct henge_node *node, uint32_t blocker)
  * stores is blocked. O(members). */
 struct name_list missing_holders_of(const struct henge_node *node, const struct henge_view *view,
                                     int ring);
+/* Returns whether there are stores, and neither they nor the holders that they wait for have disks.
+ * A restart then brings no data back. O(members). */
+bool stores_are_in_memory(const struct henge_node *node);
 
 #endif

@@ -428,6 +428,9 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
     case STORE_TAKE:
         take(node, call->link, call);
         return HENGE_OK;
+    case STORE_RENEW:
+        call->link->instance = ++node->store_instances;
+        return HENGE_OK;
     case STORE_GIVE_UP_DISKS:
         return store_give_up_disks(node, call);
     case STORE_GIVE:

@@ -65,7 +65,7 @@ struct store_alarms {
 
 struct store_link {
     /* Set by STORE_ATTACH. */
-    uint32_t instance; /* never repeats on this node */
+    uint32_t instance; /* never repeats on this node; STORE_RENEW changes it */
     uint32_t replicas;
     uint32_t role_id;
     uint32_t name_id;    /* differs between the stores of one role, even if their names do not */
@@ -124,6 +124,7 @@ enum store_operation {
     STORE_TAKE,
     STORE_GIVE,
     STORE_ANNOUNCE,
+    STORE_RENEW, /* gives the link another instance */
     STORE_AWAIT_DATA,
     STORE_LET_GO,
     STORE_FORCE_DRAIN,   /* needs no link */

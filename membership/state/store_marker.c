@@ -25,6 +25,7 @@ enum {
 };
 enum { STATE_STANDING = 7, STATE_COVERED = 1 << 3, STATE_TIDY = 1 << 4, STATE_RESTORED = 1 << 16 };
 enum { STATE_NEWCOMER = 1 << 17, STATE_AWAITS_DISK = 1 << 18 };
+enum { STATE_IN_MEMORY = 1 << 19, STATE_EXPENDABLE = 1 << 20, STATE_BEGAN_EMPTY = 1 << 21 };
 /* These bits make a member of 0.8.0 advertise every fetch, as this release does. */
 enum { STATE_ADVERTISE_ALL = 7 << 5 };
 enum { STATE_CHECKS_SHIFT = 8 };
@@ -55,18 +56,26 @@ void marker_write_key(uint32_t index, char key_out[STORE_MARKER_KEY_BYTES]) {
                    index % STORE_LINKS_MAX);
 }
 
+/* Only a marker without a disk has the space for these. */
+static unsigned diskless_state_of(const struct marker *marker) {
+    return (marker->is_in_memory ? STATE_IN_MEMORY : 0U) |
+           (marker->is_expendable ? STATE_EXPENDABLE : 0U) |
+           (marker->began_empty ? STATE_BEGAN_EMPTY : 0U);
+}
+
 void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]) {
     const int used = snprintf(text_out, STORE_MARKER_BYTES,
                               "%" PRIx32 " %" PRIx32 " %" PRIx32 " %08" PRIx32 " %d %x %x",
                               marker->role_id, marker->name_id, marker->instance, marker->digest,
                               marker->is_clear, marker->replicas, marker->percent);
-    if (marker->disk != 0 || marker->is_newcomer) {
-        const unsigned state = marker->standing | (marker->is_covered ? STATE_COVERED : 0U) |
-                               (marker->is_tidy ? STATE_TIDY : 0U) |
-                               (marker->is_restored ? STATE_RESTORED : 0U) |
-                               (marker->is_newcomer ? STATE_NEWCOMER : 0U) |
-                               (marker->awaits_disk ? STATE_AWAITS_DISK : 0U) |
-                               STATE_ADVERTISE_ALL | (unsigned)marker->checks << STATE_CHECKS_SHIFT;
+    const unsigned diskless = marker->disk == 0 ? diskless_state_of(marker) : 0;
+    if (marker->disk != 0 || marker->is_newcomer || diskless != 0) {
+        const unsigned state =
+            marker->standing | diskless | (marker->is_covered ? STATE_COVERED : 0U) |
+            (marker->is_tidy ? STATE_TIDY : 0U) | (marker->is_restored ? STATE_RESTORED : 0U) |
+            (marker->is_newcomer ? STATE_NEWCOMER : 0U) |
+            (marker->awaits_disk ? STATE_AWAITS_DISK : 0U) | STATE_ADVERTISE_ALL |
+            (unsigned)marker->checks << STATE_CHECKS_SHIFT;
         (void)snprintf(text_out + used, STORE_MARKER_BYTES - (size_t)used,
                        " %" PRIx32 " %x %" PRIx64 " %x", marker->blocker, marker->missing,
                        marker->disk, state);
@@ -123,6 +132,9 @@ bool marker_read(const char *text, struct marker *marker_out) {
     }
     marker_out->is_newcomer = (fields[STATE] & STATE_NEWCOMER) != 0;
     marker_out->awaits_disk = (fields[STATE] & STATE_AWAITS_DISK) != 0;
+    marker_out->is_in_memory = (fields[STATE] & STATE_IN_MEMORY) != 0;
+    marker_out->is_expendable = (fields[STATE] & STATE_EXPENDABLE) != 0;
+    marker_out->began_empty = (fields[STATE] & STATE_BEGAN_EMPTY) != 0;
     if (count > STATE && fields[DISK] != 0 &&
         (fields[STATE] & STATE_STANDING) <= STANDING_TRUSTED) {
         marker_out->disk = fields[DISK];

@@ -8,7 +8,8 @@
  * The fields are hexadecimal numbers, and struct marker describes them. STATE has `standing` in
  * bits 0 to 2, `is_covered` in bit 3, `is_tidy` in bit 4, ones in bits 5 to 7, `checks` in bits
  * 8 to 15, `is_restored` in bit 16, `is_newcomer` in bit 17, and `awaits_disk` in bit 18. If DISK
- * is 0, only the last two count. A marker without ORIGIN, as in an old saved list of owners, has
+ * is 0, only the last two count, and bits 19 to 21 have `is_in_memory`, `is_expendable` and
+ * `began_empty`. A marker without ORIGIN, as in an old saved list of owners, has
  * ORIGIN_UNNAMED. The asterisk stands for `is_established`.
  *
  * Markers pace joins, drains and restarts. They are never evidence for a DELETE, because a digest
@@ -68,6 +69,11 @@ struct marker {
 
     bool is_newcomer; /* its disk has yet to take over: see services/transfers/takeover.c */
     bool awaits_disk; /* and cannot, until a missing one returns or is given up */
+
+    /* These three are false with has_quorum_writes. */
+    bool is_in_memory;  /* it has no data_dir, and neither had its blocker */
+    bool is_expendable; /* see services/transfers/reunion.c */
+    bool began_empty;   /* with that option: this instance has no keys from an earlier one */
 
     uint64_t disk; /* 0: it does not have has_quorum_writes, nor the next fields */
     enum standing standing;

@@ -50,6 +50,9 @@ static void release(struct epoch_entry *entry) {
 static enum henge_transfers_state state_of(const struct henge_transfers *transfers) {
     const struct ranges *owned = &transfers->holdings.owns[HENGE_RING_CURRENT];
     struct range missing;
+    if (transfers->reunion.is_suspended) {
+        return HENGE_TRANSFERS_CHECKING;
+    }
     /* Only an arrival ends the discarding, and a member without ranges has none to wait for. */
     const bool is_emptied = transfers->disk.standing == STANDING_DISCARDING &&
                             !transfers->disk.must_delete && transfers->holdings.owned.count == 0;
@@ -68,10 +71,13 @@ static enum henge_transfers_state state_of(const struct henge_transfers *transfe
                : HENGE_TRANSFERS_COMPLETE;
 }
 
+static bool may_use_keys(const struct henge_transfers *transfers) {
+    return disk_is_admitted(&transfers->disk) && !transfers->reunion.is_suspended;
+}
+
 void complete_begin(struct henge_transfers *transfers) {
-    atomic_init(&transfers->published.state, disk_is_admitted(&transfers->disk)
-                                                 ? HENGE_TRANSFERS_INCOMPLETE
-                                                 : HENGE_TRANSFERS_CHECKING);
+    atomic_init(&transfers->published.state,
+                may_use_keys(transfers) ? HENGE_TRANSFERS_INCOMPLETE : HENGE_TRANSFERS_CHECKING);
 }
 
 void complete_publish(struct henge_transfers *transfers) {
@@ -84,7 +90,7 @@ void complete_publish(struct henge_transfers *transfers) {
         return;
     }
     transfers->published.basis = basis_of(transfers);
-    const bool is_empty = complete->count == 0 || !disk_is_admitted(&transfers->disk);
+    const bool is_empty = complete->count == 0 || !may_use_keys(transfers);
     struct memory memory;
     memory_init(&memory, &transfers->memory.allocator);
     /* If out of memory, nothing is reported as complete, which is safe. */
@@ -167,9 +173,9 @@ static bool has_doubts(const struct henge_transfers *transfers) {
     return is_raised(&transfers->alarms.doubts, &transfers->published.doubts);
 }
 
-/* Without quorum writes, a copy stays complete in a minority, and no disk is ever checked. */
+/* Without either option, a copy stays complete in a minority, and no disk is ever checked. */
 static bool awaits_check(const struct henge_transfers *transfers) {
-    return transfers->has_quorum_writes && has_doubts(transfers);
+    return (transfers->has_quorum_writes || transfers->is_expendable) && has_doubts(transfers);
 }
 
 static bool is_owner(const struct henge_transfers *transfers, const struct henge_view *view,
@@ -217,7 +223,7 @@ static bool is_still_complete(const struct henge_transfers *transfers,
 }
 
 bool henge_transfers_has(const struct henge_transfers *transfers, uint64_t after, uint64_t until) {
-    if (awaits_check(transfers) || !disk_is_admitted(&transfers->disk) ||
+    if (awaits_check(transfers) || !may_use_keys(transfers) ||
         !ranges_have_interval(&transfers->holdings.complete, after, until)) {
         return false;
     }

@@ -30,6 +30,13 @@ static enum henge_status fail(const struct henge_transfers *transfers, const cha
 static enum henge_status check_settings(const struct henge_config *config,
                                         const struct henge_transfers_options *options,
                                         struct henge_condition_state *refusal) {
+    if (options->is_expendable && options->has_quorum_writes) {
+        CONDITION_CAUSE(refusal,
+                        "the application sets both is_expendable, which gives up keys, and "
+                        "has_quorum_writes, which promises to keep them");
+        CONDITION_REMEDY(refusal, "set only one of them");
+        return HENGE_INVALID;
+    }
     if (config->data_dir[0] == '\0' && (options->has_quorum_writes || !options->is_empty) &&
         !MUTANT(DATA_DIR_OPTIONAL)) {
         CONDITION_CAUSE(refusal, "data_dir is not set, so after a restart this member would not "

@@ -81,7 +81,9 @@ static void answer(const struct henge_transfers *transfers, const struct store_p
     }
     /* Only an engine that declares its quorums has agreed that a pinned view delays a fill. */
     const bool awaits_views = has_quorums && !transfers->release.is_quiesced;
-    if (is_complete && may_use_quorums(transfers) &&
+    /* The asker may own the range because it has forgotten a holder, before this store has. */
+    const bool is_leftover = ranges_cut(&transfers->leftovers.ranges, &entry->range);
+    if (((is_complete && may_use_quorums(transfers)) || is_leftover) &&
         (!includes_asker(transfers, asker, &entry->range) || awaits_views)) {
         entry->flags = ANSWER_EARLY;
     } else if (!is_complete || has_quorums) {
@@ -185,11 +187,15 @@ void exchange_receive(struct henge_transfers *transfers, const struct store_note
         return;
     }
     peer_table_touch(&transfers->peers, peer);
-    if (!peer_is_paired(peer) || header.from != peer->marker.instance) {
+    if (!peer_is_paired(peer) || header.from != peer->marker.instance ||
+        header.to != transfers->link->instance) {
         return;
     }
     /* Another store has a say only in whether a disk may join it. */
     if (peer->is_foreign && header.kind != STORE_CHECK && header.kind != STORE_TESTIMONY) {
+        return;
+    }
+    if (reunion_receive(transfers, peer, &header, &reader)) {
         return;
     }
     if (header.kind == STORE_CONFIRM || header.kind == STORE_CONFIRMED) {

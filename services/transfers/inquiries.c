@@ -147,7 +147,8 @@ static const struct store_peer *find_missing_disk(const struct henge_transfers *
     /* Without quorum writes, any disk may have the only copy. */
     const bool has_replaced =
         (tally->flags & ANSWER_DISK_ABSENT) != 0 && !MUTANT(EMPTY_DISK_ANSWERS);
-    return tally->complete == 0 && has_replaced ? tally->unfilled : nullptr;
+    const bool awaits_disk = tally->complete == 0 && has_replaced && tally->unfilled != nullptr;
+    return awaits_disk && !forgetting_is_agreed(transfers) ? tally->unfilled : nullptr;
 }
 
 /* Adds the empty disks to the reasons for waiting. Returns whether the wait needs an operator,

@@ -86,7 +86,10 @@ enum henge_status own_marker_begin(struct henge_transfers *transfers) {
                             .instance = link->instance,
                             .origin = transfers->creation.origin,
                             .is_established = transfers->creation.is_established,
-                            .replicas = (uint8_t)transfers->replicas};
+                            .replicas = (uint8_t)transfers->replicas,
+                            .is_in_memory = is_in_memory(transfers),
+                            .is_expendable = transfers->is_expendable,
+                            .began_empty = transfers->reunion.empty_generation != 0};
     (void)mark_disk(transfers, &marker);
     tidiness_begin(transfers, &marker);
     transfers->announced.awaits_data = transfers->env->config->ring_await_data != 0;
@@ -131,6 +134,8 @@ static bool mark_shortfall(const struct henge_transfers *transfers, struct short
         marker->percent = (uint8_t)min_of(marker->percent, (uint8_t)(100 - PROGRESS_STEP_PERCENT));
     }
     marker->blocker = shortfall.blocker != NULL ? (uint32_t)shortfall.blocker->id : 0;
+    marker->is_in_memory =
+        is_in_memory(transfers) && (shortfall.blocker == nullptr || !shortfall.blocker->has_disk);
     marker->unavailable = marker->blocker != 0 ? marker_share_code(shortfall.unavailable) : 0;
     if ((marker->percent == 100) == (before.percent == 100) && marker->blocker == before.blocker) {
         return (marker->percent != before.percent || marker->unavailable != before.unavailable) &&
@@ -179,13 +184,23 @@ static bool is_entering_store(const struct henge_transfers *transfers) {
            transfers->now_ns - transfers->admission.round_ns < PROGRESS_PAUSE_NS;
 }
 
+/* Returns whether the member is in another store, or has been emptied. */
+static bool mark_identity(const struct henge_transfers *transfers, struct marker *marker) {
+    const bool is_new = marker->origin != transfers->creation.origin ||
+                        marker->instance != transfers->link->instance;
+    marker->origin = transfers->creation.origin;
+    marker->is_established = transfers->creation.is_established;
+    marker->instance = transfers->link->instance;
+    marker->began_empty = transfers->reunion.empty_generation != 0;
+    return is_new;
+}
+
 bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook) {
     const struct store_peer *self = transfers->self;
     struct marker marker = self->marker;
     uint64_t arrived = transfers->announced.arrived;
-    marker.origin = transfers->creation.origin;
-    marker.is_established = transfers->creation.is_established;
-    if (marker.origin != self->marker.origin) { /* what it had, it had in another store */
+    const bool has_new_identity = mark_identity(transfers, &marker);
+    if (has_new_identity) { /* what it had no longer counts */
         marker.digest = 0;
         arrived = 0;
     }
@@ -215,7 +230,7 @@ bool own_marker_step(struct henge_transfers *transfers, struct outlook *outlook)
         marker.disk != 0 && tidiness_mark(transfers, &marker, own_marker_delay_ns(transfers));
     if (mark_shortfall(transfers, shortfall, &marker) || has_new_majority || has_new_disk ||
         has_new_tidiness || marker.digest != self->marker.digest ||
-        marker.is_clear != self->marker.is_clear || marker.origin != self->marker.origin ||
+        marker.is_clear != self->marker.is_clear || has_new_identity ||
         is_establishment_due(transfers) || arrived != transfers->announced.arrived ||
         transfers->announced.has_tally != (transfers->saving.tally >= 0)) {
         has_advertised =

@@ -11,6 +11,15 @@
 #include "services/transfers/origin.h"
 #include "services/transfers/source.h"
 
+/* A store has gone on without a member (forgetting.c). */
+struct forgotten {
+    uint64_t generation; /* the member's at that time; 0: there is no mark */
+    uint64_t noted_ns;
+    uint64_t earlier_ns; /* the age of an inherited mark when it was noted */
+    bool had_majority;   /* ever since */
+    bool is_question;
+};
+
 struct store_peer {
     uint64_t id;    /* hash of the name */
     uint32_t index; /* in the table */
@@ -30,15 +39,17 @@ struct store_peer {
     bool is_suspect;
     bool is_stalled; /* its store has stopped polling */
     bool has_chosen_tokens;
-    bool has_other_names; /* it has stores of this role, but none of this name */
-    bool lacks_markers;   /* it is up, and record_lacks_markers */
-    bool hides_markers;   /* record_may_hide_markers, so nothing is known about its disk */
-    bool is_before_0_9;   /* its release */
-    bool is_foreign;      /* it belongs to another store (origin.h) */
-    bool had_store;       /* in any generation */
-    bool is_new_name;     /* no disk has been seen to take over under this name */
-    bool is_out;          /* evicted, or gone after a handoff: it holds nothing */
-    bool is_behind;       /* it is in the next ring and does not have all its data for it */
+    bool has_other_names;       /* it has stores of this role, but none of this name */
+    bool lacks_markers;         /* it is up, and record_lacks_markers */
+    bool hides_markers;         /* record_may_hide_markers, so nothing is known about its disk */
+    bool is_before_0_9;         /* its release */
+    bool is_foreign;            /* it belongs to another store (origin.h) */
+    bool had_store;             /* in any generation */
+    bool is_new_name;           /* no disk has been seen to take over under this name */
+    bool keeps_data;            /* its last marker lacked is_expendable */
+    bool has_disk, has_no_disk; /* according to its last marker; both are false without one */
+    bool is_out;                /* evicted, forgotten, or gone after a handoff: it holds nothing */
+    bool is_behind;             /* it is in the next ring and does not have all its data for it */
 
     /* ownership.c: these fields come from the rings, and are indexed by enum henge_ring_which. A
      * digest identifies the set of owned ranges. */
@@ -68,6 +79,16 @@ struct store_peer {
     struct ranges confirmed;     /* its answers in this round */
 
     uint64_t given_up_for; /* takeover.c: the generation whose previous disk is given up, or 0 */
+
+    /* These fields are used with is_expendable. forgetting.c writes all but the last. */
+    struct forgotten forgotten;
+    uint64_t missed_ns;    /* since when it is suspected or down; 0: it is not */
+    uint64_t accounted_ns; /* since when the following holds */
+    bool is_accounted_for; /* this process has seen it up or in a ring, since the last mark */
+    struct {
+        uint64_t due_ns;
+        uint32_t lifetime; /* to which the last one was sent */
+    } notice;              /* reunion.c */
 
     /* These fields are used with has_quorum_writes. */
     struct peer_disk disk;
@@ -217,10 +238,14 @@ static inline bool peer_is_superseded(const struct store_peer *peer) {
            peer->marker.disk < peer->disk.id;
 }
 
+static inline bool peer_is_marked(const struct store_peer *peer) {
+    return peer->forgotten.generation != 0;
+}
+
 /* Returns whether it can be a source. A holder that cannot is treated as if it were down. */
 static inline bool peer_is_readable(const struct store_peer *peer) {
     return peer->is_up && !peer->is_foreign && !peer->hides_markers && !peer_is_void(peer) &&
-           !peer_is_superseded(peer) &&
+           !peer_is_superseded(peer) && !peer_is_marked(peer) &&
            (peer->marker.disk == 0 || peer->marker.standing >= STANDING_CLAIMING);
 }
 

@@ -59,6 +59,7 @@ static void react(struct henge_transfers *transfers) {
     struct schedule *schedule = &transfers->schedule;
     if (schedule_has(schedule, CHORE_DOUBT_DISK)) {
         admission_doubt(transfers);
+        reunion_doubt(transfers);
     }
     if (schedule_has(schedule, CHORE_DROP_COMPLETE)) {
         disk_drop_claim(&transfers->disk);
@@ -66,7 +67,9 @@ static void react(struct henge_transfers *transfers) {
     if (schedule_has(schedule, CHORE_DOUBT_DISK | CHORE_DROP_COMPLETE)) {
         schedule_add(schedule, CHORE_DROP_COMPLETE); /* which cancels the fills */
         holdings_miss_writes(&transfers->holdings);
+        leftovers_add_all(transfers);
     }
+    reunion_review(transfers);
     if (schedule_has(schedule, CHORE_ASK_NEWCOMER)) {
         schedule_add(schedule, CHORE_REPLAN);
     }
@@ -88,6 +91,7 @@ static bool may_fetch(const struct henge_transfers *transfers) {
     return belongs_to_store(transfers) && !transfers->creation.is_blank &&
            !transfers->roster.is_pending && !disk_is_in_doubt(&transfers->disk) &&
            !transfers->disk.must_delete && !admission_awaits_founders(transfers) &&
+           !reunion_holds_up_transfers(transfers) &&
            transfers->now_ns - transfers->rings.changed_ns >= transfers->settle_ns;
 }
 
@@ -109,6 +113,8 @@ static enum henge_status take_input(struct henge_transfers *transfers,
 static enum henge_status apply_input(struct henge_transfers *transfers, struct store_call *input,
                                      uint32_t *released_out) {
     struct memory *memory = transfers->env->memory;
+    forgetting_watch(transfers, roster_reaches_owners(transfers), input->has_lost_majority);
+    leftovers_prune(transfers);
     bool has_memory = take_rings(transfers, input, released_out);
     has_memory &= take_members(transfers, input);
     roster_update_pending(transfers, input->has_tentative_tokens);
@@ -119,6 +125,11 @@ static enum henge_status apply_input(struct henge_transfers *transfers, struct s
     /* The notice of an absence can come after the majority is back, which would be too late. A
      * blank disk is no different from a new one, which is not checked either. */
     if (input->has_lost_majority && transfers->disk.is_covered && !transfers->creation.is_blank) {
+        schedule_add(&transfers->schedule, CHORE_DOUBT_DISK);
+    }
+    /* After a pause, it may have been forgotten. A minority that keeps running goes on serving. */
+    if (transfers->is_expendable && input->has_lost_majority &&
+        input->gaps != transfers->progress.gaps) {
         schedule_add(&transfers->schedule, CHORE_DOUBT_DISK);
     }
     /* Only the time during which the store has watched the others counts as calm. */
@@ -280,7 +291,8 @@ static uint64_t disks_step(struct henge_transfers *transfers) {
 static uint64_t step(struct henge_transfers *transfers, bool is_soon) {
     struct outlook outlook;
     takeover_step(transfers);
-    const uint64_t disk_ns = transfers->disk.id != 0 ? disks_step(transfers) : TIME_NEVER;
+    const uint64_t disk_ns =
+        transfers->disk.id != 0 ? disks_step(transfers) : reunion_step(transfers);
     /* The other members rely on the marker, so it must not get ahead of the file. */
     if (transfers->disk.id != 0 ||
         transfers->self->marker.is_newcomer != transfers->disk.is_newcomer) {

@@ -42,6 +42,7 @@ static bool is_watched(const struct store_peer *peer) {
 bool peer_is_quiet(const struct henge_transfers *transfers, const struct store_peer *peer) {
     return peer != transfers->self && is_running(transfers, peer) && is_steady_owner(peer) &&
            !has_exchange(peer) && !peer->marker.awaits_disk && peer->given_up_for == 0 &&
+           !peer_is_marked(peer) &&
            (transfers->disk.id == 0 || (has_trusted_disk(peer) && is_watched(peer)));
 }
 

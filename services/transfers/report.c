@@ -35,6 +35,16 @@ static uint32_t write_names(const struct henge_transfers *transfers, peer_test *
     return count;
 }
 
+/* The test must fail for every quiet peer. */
+static bool is_any_busy(const struct henge_transfers *transfers, peer_test *test) {
+    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
+        if (test(transfers, peer)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* *due_ns is 0 while the condition does not hold. */
 static bool is_due(const struct henge_transfers *transfers, bool holds, uint64_t grace_ns,
                    uint64_t *due_ns) {
@@ -81,6 +91,11 @@ static void report_state(struct henge_transfers *transfers) {
               is_joining ? "join" : "leave", reason, names);
 }
 
+/* Without having seen its marker, this store takes the peer to be like itself. */
+static bool had_disk(const struct henge_transfers *transfers, const struct store_peer *peer) {
+    return peer->has_disk || (!peer->has_no_disk && !is_in_memory(transfers));
+}
+
 /* A member that is up on an empty disk, or hides its marker, must not be evicted. So report_disks
  * and report_unpaired name those instead. */
 static bool blocks_fill(const struct henge_transfers *transfers, const struct store_peer *peer) {
@@ -98,16 +113,25 @@ static bool blocks_fill(const struct henge_transfers *transfers, const struct st
     return false;
 }
 
+static bool blocks_fill_with_disk(const struct henge_transfers *transfers,
+                                  const struct store_peer *peer) {
+    return blocks_fill(transfers, peer) && had_disk(transfers, peer);
+}
+
 static void report_fills(struct henge_transfers *transfers) {
     char names[NAMES_BYTES];
     if (is_due(transfers, transfers->holdings.stalled.count > 0, GRACE_NS,
                &transfers->reports.blocked_ns) &&
         write_names(transfers, blocks_fill, names) > 0) {
-        log_write(transfers->env->log, HENGE_LOG_WARN,
-                  "%s: some ranges are incomplete because members that may hold their data do not "
-                  "answer: %s. Bring them back, or evict them to give up the writes that only they "
-                  "have",
-                  transfers->self->name, names);
+        log_write(
+            transfers->env->log, HENGE_LOG_WARN,
+            is_any_busy(transfers, blocks_fill_with_disk)
+                ? "%s: some ranges are incomplete because members that may hold their data do "
+                  "not answer: %s. Bring them back, or evict them to give up the writes that "
+                  "only they have"
+                : "%s: some ranges are incomplete because these members do not answer: %s. "
+                  "Restart or evict them, or repair the network",
+            transfers->self->name, names);
     }
 }
 
@@ -130,16 +154,6 @@ static bool has_other_names(const struct henge_transfers *, const struct store_p
 
 static bool hides_markers(const struct henge_transfers *, const struct store_peer *peer) {
     return peer->is_up && peer->hides_markers;
-}
-
-/* The test must fail for every quiet peer. */
-static bool is_any_busy(const struct henge_transfers *transfers, peer_test *test) {
-    FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
-        if (test(transfers, peer)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static void report_unpaired(struct henge_transfers *transfers) {
@@ -204,8 +218,8 @@ static void report_majority(struct henge_transfers *transfers) {
     if (is_due(transfers, !sees_majority(transfers), GRACE_NS, &transfers->reports.minority_ns) &&
         write_names(transfers, is_missing, names) > 0) {
         log_write(transfers->env->log, HENGE_LOG_WARN,
-                  "%s cannot reach a majority of the members that hold data. Missing: %s",
-                  transfers->self->name, names);
+                  "%s cannot reach a majority of the %s. Missing: %s", transfers->self->name,
+                  is_in_memory(transfers) ? "store's members" : "members that hold data", names);
     }
 }
 
@@ -282,6 +296,23 @@ static bool is_former_owner(const struct henge_transfers *transfers,
     return is_missing(transfers, peer) && !peer_is_in_a_ring(peer);
 }
 
+static bool is_former_owner_with_disk(const struct henge_transfers *transfers,
+                                      const struct store_peer *peer) {
+    return is_former_owner(transfers, peer) && had_disk(transfers, peer);
+}
+
+static void describe_former_owners(const struct henge_transfers *transfers, const char *names,
+                                   struct henge_condition_state *state) {
+    const bool had_disks = is_any_busy(transfers, is_former_owner_with_disk);
+    CONDITION_CAUSE(state,
+                    "the transfers have no majority, because former owners %sstill count: %.150s",
+                    had_disks ? "that may hold data " : "", names);
+    CONDITION_REMEDY(
+        state, "restart them%s, or if they are gone for good, run 'henge evict' with their names%s",
+        had_disks ? " with their data" : "",
+        had_disks ? ", which gives up the writes that only they have" : "");
+}
+
 /* Evictions and leaves shrink the node's majority, but not the engine's quorum. */
 static bool lacks_owners(const struct henge_transfers *transfers) {
     const size_t owners = henge_ring_members_count(transfers->rings.of[HENGE_RING_NEXT]);
@@ -297,13 +328,7 @@ static void report_holders(struct henge_transfers *transfers) {
                              (!sees_majority(transfers) && transfers->roster.holders_missing > 0);
     if (is_outvoted && roster_reaches_owners(transfers) &&
         write_names(transfers, is_former_owner, names) > 0) {
-        CONDITION_CAUSE(&state,
-                        "the transfers have no majority, because former owners that may hold data "
-                        "still count: %.150s",
-                        names);
-        CONDITION_REMEDY(&state, "restart them with their data, or if they are gone for good, run "
-                                 "'henge evict' with their names, which gives up the writes that "
-                                 "only they have");
+        describe_former_owners(transfers, names, &state);
     } else if (lacks_owners(transfers) && roster_reaches_owners(transfers)) {
         CONDITION_CAUSE(&state,
                         "all keys are unavailable, because a quorum needs %u owners, and "

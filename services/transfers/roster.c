@@ -39,6 +39,9 @@ void roster_mark_out(struct henge_transfers *transfers, struct store_peer *peer)
         if (!has_handed_off && peer->disk.fate < FATE_EVICTED) {
             disk_note_loss(&transfers->disk);
         }
+        if (!has_handed_off) {
+            leftovers_lose_holder(transfers, peer);
+        }
         peer->is_out = true;
         peer->seen_ns = transfers->now_ns;
         peer_table_clear_holds(&transfers->peers, peer);
@@ -206,6 +209,17 @@ static void note_first_disk(struct henge_transfers *transfers, struct store_peer
     }
 }
 
+/* Call this before the peer takes account of the new record. A member that was forgotten has lost
+ * its keys then. */
+static void note_lost_keys(struct henge_transfers *transfers, const struct store_peer *peer,
+                           const struct henge_member *member, const struct marker *marker) {
+    const bool is_forgotten = peer_is_marked(peer) && !peer->forgotten.is_question;
+    if (marker != nullptr && marker->began_empty && peer->had_store && !is_forgotten &&
+        (peer->generation != member->generation || peer->instance != marker->instance)) {
+        leftovers_lose_holder(transfers, peer);
+    }
+}
+
 static void take_marker(struct henge_transfers *transfers, struct store_peer *peer,
                         const struct henge_member *member, const struct marker *marker) {
     peer->marker = marker != NULL ? *marker : (struct marker){0};
@@ -218,6 +232,9 @@ static void take_marker(struct henge_transfers *transfers, struct store_peer *pe
     /* The last marker of a store that is closed stands, but a hidden one may have keys anywhere. */
     if (marker != NULL || peer->hides_markers) {
         peer->extent = marker_extent(&peer->marker);
+        peer->keeps_data = !peer->marker.is_expendable;
+        peer->has_no_disk = peer->marker.is_in_memory;
+        peer->has_disk = !peer->has_no_disk;
     }
     classify(transfers, peer);
 }
@@ -236,6 +253,7 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     const bool was_readable = peer_is_readable(peer), was_void = peer_is_void(peer);
     const bool was_refilling = peer_is_refilling(peer), was_unfilled = peer_is_unfilled(peer);
     peer_table_touch(&transfers->peers, peer);
+    note_lost_keys(transfers, peer, member, marker);
     if (has_restarted || has_new_store || (peer->is_up && !is_up)) {
         interrupt(transfers, peer);
     } else if (peer->is_up != is_up || was_paired != (marker != NULL)) {
@@ -359,6 +377,17 @@ void roster_update_pending(struct henge_transfers *transfers, bool has_tentative
     transfers->roster.is_pending = transfers->roster.lacks_member || has_tentative_tokens;
 }
 
+static void forget_if_expendable(struct henge_transfers *transfers, struct store_peer *peer) {
+    const enum forgetting_outcome outcome = forgetting_judge(transfers, peer);
+    if (outcome == PEER_FORGOTTEN) {
+        roster_mark_out(transfers, peer);
+    } else if (outcome == PEER_DROPPED && peer->holds.count > 0) {
+        leftovers_lose_holder(transfers, peer);
+        peer_table_clear_holds(&transfers->peers, peer);
+        holders_changed(transfers);
+    }
+}
+
 static void evaluate_peer(struct henge_transfers *transfers, struct store_peer *peer) {
     if (peer->scan != transfers->roster.scans && peer->is_up) {
         interrupt(transfers, peer);
@@ -370,6 +399,7 @@ static void evaluate_peer(struct henge_transfers *transfers, struct store_peer *
     if (peer->marker.is_clear && !peer->is_up && !peer->is_in_ring[HENGE_RING_NEXT]) {
         roster_mark_out(transfers, peer);
     }
+    forget_if_expendable(transfers, peer);
     witness_removal(transfers, peer, peer->scan == transfers->roster.scans);
     if (peer->is_up && peer->is_foreign) {
         transfers->roster.foreign_origin = peer->marker.origin;
@@ -380,7 +410,8 @@ static void evaluate_peer(struct henge_transfers *transfers, struct store_peer *
 
 /* Returns whether there is a reason to remember the peer. */
 static bool is_needed(const struct store_peer *peer) {
-    return peer_is_in_a_ring(peer) || peer->is_out || peer_disk_is_covered(peer) ||
+    return peer_is_in_a_ring(peer) || peer->is_out || peer_is_marked(peer) ||
+           peer_disk_is_covered(peer) ||
            (peer->is_up && (peer->marker.instance != 0 || peer->lacks_markers)) ||
            (peer->holds.count > 0 && peer->generation != 0);
 }

@@ -169,6 +169,35 @@ struct disk_counter {
     bool has_unsaved_reports, has_failed;
 };
 
+/* forgetting.c */
+struct forgetting {
+    uint64_t lacked_ns;  /* when the node last lacked a majority, or was paused */
+    bool lacks_majority; /* at the last poll */
+    bool has_begun;
+};
+
+/* leftovers.c */
+struct leftovers {
+    struct ranges ranges;
+    struct ranges doomed; /* the application has yet to take their DELETE */
+    bool has_overflowed;  /* out of memory, so the store must be emptied instead */
+};
+
+/* reunion.c */
+struct reunion {
+    uint64_t empty_generation; /* it has no keys from an earlier one; 0: it may have any */
+    uint64_t emptied_ns;       /* with has_emptied: nor from before this time */
+    /* The request for another store's marks. */
+    uint64_t round; /* 0: there is none */
+    uint64_t from, ask_ns;
+    uint64_t informant; /* the member to ask; 0: any */
+    bool is_inheriting; /* it is to copy the marks */
+    bool is_checking;   /* it may have been forgotten itself */
+    bool must_empty;    /* the application has yet to take the DELETE */
+    bool has_emptied;
+    bool is_suspended; /* its keys are not to be used, because they may be about to go */
+};
+
 /* database.c */
 struct database {
     bool has_previous; /* NAME.store-ID.previous may exist */
@@ -308,7 +337,7 @@ struct henge_transfers {
     uint32_t replicas, fetches_max;
     uint32_t sources_needed; /* complete copies that together have every acknowledged write */
     uint64_t settle_ns;
-    bool has_quorum_writes, maintains_arrived;
+    bool has_quorum_writes, is_expendable, maintains_arrived;
     bool has_storage_policy; /* when the store was created; a reload may change the setting */
     bool is_open;            /* henge_transfers_create has succeeded */
 
@@ -336,6 +365,9 @@ struct henge_transfers {
     struct database database;
     struct directory directory;
     struct retirement retirement;
+    struct forgetting forgetting;
+    struct leftovers leftovers;
+    struct reunion reunion;
     struct rings rings;
     struct tidiness tidiness;
     struct settling settling;

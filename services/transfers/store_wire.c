@@ -27,10 +27,14 @@ void store_header_put(struct bytes_writer *writer, const struct store_header *he
     bytes_put_u16(writer, header->count);
 }
 
+static bool has_holders(uint8_t kind) {
+    return kind == STORE_ANSWER || kind == STORE_MARKS;
+}
+
 void store_entry_put(struct bytes_writer *writer, uint8_t kind, const struct store_entry *entry) {
     bytes_put_u64(writer, entry->words[0]);
     bytes_put_u64(writer, entry->words[1]);
-    if (kind == STORE_ANSWER) {
+    if (has_holders(kind)) {
         bytes_put_u8(writer, entry->flags);
         bytes_put_u8(writer, entry->holders_count);
         for (uint32_t i = 0; i < entry->holders_count; i++) {
@@ -43,8 +47,8 @@ void store_entry_put(struct bytes_writer *writer, uint8_t kind, const struct sto
 bool store_entry_get(struct bytes_reader *reader, uint8_t kind, struct store_entry *entry_out) {
     entry_out->words[0] = bytes_get_u64(reader);
     entry_out->words[1] = bytes_get_u64(reader);
-    entry_out->flags = kind == STORE_ANSWER ? bytes_get_u8(reader) : 0;
-    entry_out->holders_count = kind == STORE_ANSWER ? bytes_get_u8(reader) : 0;
+    entry_out->flags = has_holders(kind) ? bytes_get_u8(reader) : 0;
+    entry_out->holders_count = has_holders(kind) ? bytes_get_u8(reader) : 0;
     if (entry_out->holders_count > ANSWER_HOLDERS_MAX) {
         return false;
     }
@@ -78,7 +82,7 @@ struct disk_record store_testimony_record(const struct store_header *header,
 
 static bool is_known_kind(uint8_t kind) {
     return (kind >= STORE_OFFER && kind <= STORE_OUT) ||
-           (kind >= STORE_CHECK && kind <= STORE_CONFIRMED);
+           (kind >= STORE_CHECK && kind <= STORE_MARKS);
 }
 
 bool store_message_check(struct bytes_reader *reader, struct store_header *header_out) {

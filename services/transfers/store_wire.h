@@ -42,7 +42,17 @@
  * Releases before 0.9.0 drop these two (successors.c):
  *
  *    15 CONFIRM  Which of these ranges do you have completely, and own in the next ring?
- *    16 CONFIRMED  The reply, unless there are none. */
+ *    16 CONFIRMED  The reply, unless there are none.
+ *
+ * These pass only between stores with is_expendable (reunion.c):
+ *
+ *    17 FORGOTTEN  The keys that you had in this generation, that long ago, are outdated. The entry
+ *                is u64 generation, and a u64 that the sender chooses.
+ *    18 VERDICT  The reply, with the same entry: those keys are gone, or you are to be emptied.
+ *    19 ASK_MARKS  Whom have you forgotten, from this name hash on? It has one entry of zeros.
+ *    20 MARKS    The reply, with the name hash at which to continue, or 0. Its entries are laid out
+ *                like those of an ANSWER: u64 age, u64 0, u8 flags (MARK_*), and the member as
+ *                the only holder. The first entry has no holder. */
 #ifndef SERVICES_TRANSFERS_STORE_WIRE_H
 #define SERVICES_TRANSFERS_STORE_WIRE_H
 
@@ -64,7 +74,11 @@ enum store_message_kind {
     STORE_COUNTER,
     STORE_GIVE_UP,
     STORE_CONFIRM,
-    STORE_CONFIRMED
+    STORE_CONFIRMED,
+    STORE_FORGOTTEN,
+    STORE_VERDICT,
+    STORE_ASK_MARKS,
+    STORE_MARKS
 };
 
 /* What a witness has on record under a name. */
@@ -89,6 +103,8 @@ enum {
 };
 
 enum { ANSWER_HOLDERS_MAX = 4, STORE_MESSAGE_BYTES_MAX = 1500 };
+enum { MARK_HAD_MAJORITY = 1 << 0, MARK_IS_QUESTION = 1 << 1 };        /* see struct forgotten */
+enum { MARK_BYTES_MAX = 3 * sizeof(uint64_t) + 2 + HENGE_NAME_BYTES }; /* an entry of MARKS */
 
 struct store_header {
     uint32_t to, from; /* instances */
@@ -128,6 +144,17 @@ struct store_header {
         struct {
             uint64_t value;
         } counter;
+        struct {
+            uint64_t age_ns;
+            uint64_t flags; /* MARK_* */
+        } forgotten;
+        struct {
+            uint64_t prevails;
+        } verdict;
+        struct {
+            uint64_t from; /* a name hash */
+            uint64_t round;
+        } marks;
     };
 };
 
@@ -144,8 +171,14 @@ struct store_entry {
         struct {
             uint64_t member, id;
         } disk; /* REFILLED, FATE, COUNTER, GIVE_UP */
+        struct {
+            uint64_t generation, lifetime;
+        } notice; /* FORGOTTEN, VERDICT */
+        struct {
+            uint64_t age_ns;
+        } mark; /* MARKS */
     };
-    /* ANSWER */
+    /* ANSWER, MARKS */
     uint8_t flags;
     uint8_t holders_count;
     struct {

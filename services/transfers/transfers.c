@@ -153,6 +153,8 @@ static enum henge_status state_create(struct henge_transfers *transfers,
         status = disk_counter_load(transfers, options);
     }
     creation_begin(transfers, options);
+    reunion_begin(transfers, options->is_empty, own_generation(transfers));
+    leftovers_begin(transfers);
     complete_begin(transfers);
     return status;
 }
@@ -208,6 +210,7 @@ enum henge_status henge_transfers_create(struct henge_node *node,
             options.has_quorum_writes && options.replicas > 4 ? (options.replicas + 1) / 2 : 2;
         transfers->fetches_max = options.fetches_max;
         transfers->has_quorum_writes = options.has_quorum_writes;
+        transfers->is_expendable = options.is_expendable;
         transfers->maintains_arrived = options.maintains_arrived;
         transfers->has_storage_policy =
             transfers->env->config->ring_policy == HENGE_RING_POLICY_STORAGE;
@@ -274,6 +277,7 @@ void henge_transfers_destroy(struct henge_transfers *transfers) {
     debts_deinit(transfers);
     inquiries_deinit(transfers);
     takeover_deinit(transfers);
+    leftovers_clear(transfers);
     settled_withdraw(transfers);
     state_file_deinit(transfers);
     directory_release(transfers);
@@ -336,14 +340,30 @@ size_t henge_transfers_waits_for(struct henge_transfers *transfers, uint16_t *sl
 
 /* --- Events --- */
 
+static struct henge_transfer_event delete_event_of(struct range range) {
+    return (struct henge_transfer_event){
+        .type = HENGE_TRANSFER_DELETE, .after = range.first - 1, .until = range.last};
+}
+
 static bool next_delete(struct henge_transfers *transfers, struct henge_transfer_event *event) {
     struct range range;
     if (!successors_take_deletion(transfers, &range)) {
         release_stop_deleting(&transfers->release);
         return false;
     }
-    *event = (struct henge_transfer_event){
-        .type = HENGE_TRANSFER_DELETE, .after = range.first - 1, .until = range.last};
+    *event = delete_event_of(range);
+    return true;
+}
+
+/* With is_expendable: the deletions that need no handoff. The store waits until they are taken. */
+static bool next_discard(struct henge_transfers *transfers, struct henge_transfer_event *event) {
+    struct range range = RANGE_ALL;
+    if (!reunion_take_deletion(transfers) && !leftovers_take_deletion(transfers, &range)) {
+        return false;
+    }
+    *event = delete_event_of(range);
+    schedule_wake(&transfers->schedule);
+    subscription_signal(transfers->events);
     return true;
 }
 
@@ -359,15 +379,14 @@ static bool has_questions(const struct henge_transfers *transfers) {
 
 enum henge_status henge_transfers_next(struct henge_transfers *transfers,
                                        struct henge_transfer_event *event_out) {
-    if (fetches_next_cancelled(transfers, event_out)) {
+    if (fetches_next_cancelled(transfers, event_out) || next_discard(transfers, event_out)) {
         return HENGE_OK;
     }
     /* A crash must find the decision on disk, or the remaining keys would be read again. */
     if (transfers->disk.must_delete && transfers->schedule.save_ns != 0 &&
         !transfers->saving.has_failed) {
         disk_deletion_issued(&transfers->disk);
-        *event_out = (struct henge_transfer_event){
-            .type = HENGE_TRANSFER_DELETE, .after = UINT64_MAX, .until = UINT64_MAX};
+        *event_out = delete_event_of(RANGE_ALL);
         return HENGE_OK;
     }
     const bool gives_up_data =

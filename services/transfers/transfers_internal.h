@@ -13,7 +13,8 @@
  * holders what they have (an inquiry). Invariant: a range becomes complete only through a fetch
  * from a complete source, or from all holders.
  *
- * origin.h describes how a store begins, and disk.h what has_quorum_writes adds.
+ * origin.h describes how a store begins, disk.h what has_quorum_writes adds, and reunion.c what
+ * is_expendable does.
  *
  * Every field has one owner, which alone writes it. The *objects* see nothing but their own state,
  * so each can be read and tested by itself:
@@ -39,11 +40,14 @@
  *     disk_counter.c   detects a disk that has gone back in time
  *     database.c       ties the store's files to the engine's database
  *     takeover.c       when a new disk may speak for the data of its name
+ *     forgetting.c     which members this store has gone on without
+ *     leftovers.c      deletes outdated copies whose newer ones are lost
  *     roster.c         membership changes: who is up, restarted or evicted
  *     creation.c       to which store this member belongs
  *     standby.c        lets a founder ignore the rings while tokens are being chosen
  *     inquiries.c      finds the sources of missing ranges
  *     fetches.c        FETCH and CANCELLED events, and arrivals
+ *     reunion.c        who is emptied when a forgotten member returns
  *     vote_tally.c     counts what the witnesses say about this member's disk
  *     coverage.c       whether the rules for quorum writes apply to that disk
  *     admission.c      whether this member's disk may be used, and is still complete
@@ -70,6 +74,7 @@
 #define SERVICES_TRANSFERS_TRANSFERS_INTERNAL_H
 
 #include "base/mutant.h"
+#include "services/transfers/expendable.h"
 #include "services/transfers/state.h"
 #include "services/transfers/store_wire.h"
 

@@ -71,7 +71,8 @@ static void verify_fetches(const struct henge_transfers *transfers) {
             continue;
         }
         ASSERT(ranges_have(&transfers->holdings.owned, fetch->plan.range));
-        ASSERT(!transfers->disk.must_delete);
+        ASSERT(!transfers->disk.must_delete && !transfers->reunion.must_empty);
+        ASSERT(transfers->leftovers.doomed.count == 0);
         /* Its arrival would make the range complete. */
         ASSERT(fetch->plan.is_handoff || !disk_is_in_doubt(&transfers->disk));
     }
@@ -102,6 +103,8 @@ static void verify_claims(const struct henge_transfers *transfers) {
     ASSERT(!disk_is_admitted(&transfers->disk) ||
            schedule_has(&transfers->schedule, CHORE_FIND_UNCONTESTED) ||
            ranges_include(&holdings->complete, &transfers->debts.uncontested));
+    ASSERT(!transfers->reunion.must_empty ||
+           (holdings->complete.count == 0 && transfers->reunion.is_suspended));
     complete_verify(transfers);
 }
 

@@ -31,6 +31,8 @@ set(quorum_sources test_creation.c test_departures.c test_directories.c test_usa
     test_successors.c test_overlap.c test_two_stores.c
     ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
 henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transfers simulation)
+set(expendable_sources test_expendable.c test_expendable_histories.c cache.c)
+henge_unit_test(test_expendable TIER ci SOURCES ${expendable_sources} LINK fleet)
 
 # With each of these mutants of base/mutant.h, the named case must fail.
 if(HENGE_SANITIZE STREQUAL "")
@@ -95,4 +97,19 @@ if(HENGE_SANITIZE STREQUAL "")
     henge_mutant_test(quorum RETIRED_MEMBER_VOTES votes/a_retired_member)
     henge_mutant_test(quorum VOTE_RELEASED_UNASKED votes/no_vote_goes)
     henge_mutant_test(quorum REPLACED_IN_MINORITY votes/former_servers)
+
+    henge_test_program(expendable_mutants ${expendable_sources}
+        ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c)
+    target_sources(expendable_mutants PRIVATE ${PROJECT_SOURCE_DIR}/services/transfers/forgetting.c
+        ${PROJECT_SOURCE_DIR}/services/transfers/leftovers.c
+        ${PROJECT_SOURCE_DIR}/services/transfers/reunion.c)
+    target_compile_definitions(expendable_mutants PRIVATE HENGE_MUTANTS=1)
+    target_link_libraries(expendable_mutants PRIVATE fleet PkgConfig::CRITERION)
+    set_target_properties(expendable_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
+    henge_mutant_test(expendable FORGOTTEN_KEYS_KEPT expendable_histories/)
+    henge_mutant_test(expendable MINORITY_EMPTIES_MAJORITY expendable/only_the_minority)
+    henge_mutant_test(expendable STRANGERS_FORGOTTEN expendable/the_survivor)
+    henge_mutant_test(expendable MARKS_NOT_INHERITED expendable/successors)
+    henge_mutant_test(expendable MINORITY_NEVER_ASKS expendable/a_member_that_has_joined)
+    henge_mutant_test(expendable OUTDATED_COPIES_KEPT expendable/a_former_owner)
 endif()

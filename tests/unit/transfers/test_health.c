@@ -94,6 +94,24 @@ Test(health, a_joining_member_raises_no_warning) {
     expect_everywhere(NULL, "");
 }
 
+Test(health, transfers_without_await_data_are_reported_on_a_member_that_owns_keys) {
+    start_cluster();
+    for (int i = 0; i <= ROUTER; i++) {
+        cr_expect_null(condition_of(hosts[i].node, "await_data_missing"));
+    }
+    stores_open(ROUTER, 0, NULL);
+    hosts[ROUTER + 1].config.ring_await_data = 0;
+    stores_start(ROUTER + 1, 0);
+    stores_run(3000);
+    cr_expect_null(condition_of(hosts[ROUTER].node, "await_data_missing"));
+    const struct henge_condition_state *state =
+        condition_of(hosts[ROUTER + 1].node, "await_data_missing");
+    cr_assert_not_null(state);
+    cr_expect_not_null(strstr(state->remedy, "ring.await_data = yes"));
+    cr_expect(state->severity == HENGE_SEVERITY_WARNING && !state->blocks_readiness &&
+              !state->blocks_stability);
+}
+
 Test(health, a_planned_stop_gets_no_advice_to_evict) {
     start_cluster();
     cr_assert_eq(henge_node_prepare_restart(hosts[1].node, HOSTS_WAIT_MS), HENGE_OK);
@@ -133,6 +151,7 @@ Test(marker, shortest_and_longest_markers_are_read) {
     memset(&longest, UINT8_MAX, sizeof(longest));
     longest.is_clear = longest.is_covered = longest.is_restored = longest.is_tidy = true;
     longest.is_newcomer = longest.awaits_disk = longest.is_established = true;
+    longest.is_in_memory = longest.is_expendable = longest.began_empty = true;
     longest.replicas = 8;
     longest.percent = 100;
     longest.standing = STANDING_TRUSTED;

@@ -171,7 +171,7 @@ static void conditions_of(struct machine *machine, struct conditions *out) {
 
 static bool is_judged(const char *condition) {
     return strcmp(condition, "ring_unbalanced") != 0 && strcmp(condition, "descriptors_low") != 0 &&
-           strcmp(condition, "disk_space_low") != 0;
+           strcmp(condition, "disk_space_low") != 0 && strcmp(condition, "await_data_missing") != 0;
 }
 
 bool check_health(struct cluster *cluster, struct detail *detail_out) {
