@@ -96,6 +96,12 @@ Test(expendable, only_the_minority_is_emptied) {
     partition(3, 2);
     go_on_without_them();
     const uint32_t hits = cache.hits;
+    for (uint32_t i = 0; i < 5; i++) { /* the minority's notices are the first to be sent */
+        m[i].engine.is_hung = i < 3;
+        machine_set_side(&m[i].machine, 0);
+    }
+    cache_run(3000);
+    m[0].engine.is_hung = m[1].engine.is_hung = m[2].engine.is_hung = false;
     heal();
     cr_expect(m[3].emptied > 0 && m[4].emptied > 0);
     cr_expect_gt(cache.hits, hits);
