@@ -35,8 +35,9 @@ bool forgetting_had_majority(const struct henge_transfers *transfers, const stru
 /* leftovers.c */
 /* Call this after the state file has been loaded. */
 void leftovers_begin(struct henge_transfers *transfers);
-/* These ranges are about to miss writes. Returns false if out of memory. */
-bool leftovers_add(struct henge_transfers *transfers, const struct ranges *ranges);
+/* Call it before the holdings follow a ring change. Returns false if out of memory. */
+bool leftovers_move(struct henge_transfers *transfers, const struct ranges *lost,
+                    const struct ranges *owned);
 /* Everything that is stored may have missed writes. Call this after holdings_miss_writes. */
 void leftovers_add_all(struct henge_transfers *transfers);
 /* The peer's keys are gone. Call this while it is still a holder. */

@@ -3,12 +3,35 @@
  * A *leftover* is a copy that may have missed writes, because this member has lost the range, was
  * absent or has restarted, and has not filled it since. It is harmless while the holders of those
  * writes exist, because a fill merges all of them. So it is deleted as soon as one of the range's
- * holders loses its keys. */
+ * holders loses its keys.
+ *
+ * A cache also evicts keys and drops tombstones, and a fill cannot make up for those. So the copy
+ * of a range that this member has lost is deleted too if the range comes back. */
 #include "services/transfers/transfers_internal.h"
 
-bool leftovers_add(struct henge_transfers *transfers, const struct ranges *ranges) {
+static bool leftovers_add(struct henge_transfers *transfers, const struct ranges *ranges) {
     return !transfers->is_expendable ||
            ranges_unite(&transfers->leftovers.ranges, &transfers->memory, ranges);
+}
+
+bool leftovers_move(struct henge_transfers *transfers, const struct ranges *lost,
+                    const struct ranges *owned) {
+    struct leftovers *leftovers = &transfers->leftovers;
+    struct memory *memory = &transfers->memory;
+    struct ranges regained = {};
+    if (!transfers->is_expendable) {
+        return true;
+    }
+    const bool has_memory =
+        ranges_intersect(&leftovers->lost, memory, &transfers->holdings.stored) &&
+        ranges_unite(&regained, memory, &leftovers->lost) &&
+        ranges_intersect(&regained, memory, owned) &&
+        (regained.count == 0 || !forgetting_is_agreed(transfers) ||
+         ranges_unite(&leftovers->doomed, memory, &regained)) &&
+        ranges_subtract(&leftovers->lost, memory, owned) &&
+        ranges_unite(&leftovers->lost, memory, lost) && leftovers_add(transfers, lost);
+    ranges_clear(&regained, memory);
+    return has_memory;
 }
 
 void leftovers_add_all(struct henge_transfers *transfers) {
@@ -65,6 +88,7 @@ bool leftovers_take_deletion(struct henge_transfers *transfers, struct range *ra
 
 void leftovers_clear(struct henge_transfers *transfers) {
     ranges_clear(&transfers->leftovers.ranges, &transfers->memory);
+    ranges_clear(&transfers->leftovers.lost, &transfers->memory);
     ranges_clear(&transfers->leftovers.doomed, &transfers->memory);
     transfers->leftovers.has_overflowed = false;
 }

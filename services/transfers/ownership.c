@@ -225,7 +225,7 @@ static bool prepare(struct henge_transfers *transfers, struct change *change, bo
            ranges_unite(&change->owned, memory, &change->owns[1]) &&
            ranges_unite(&change->lost, memory, &transfers->holdings.owned) &&
            ranges_subtract(&change->lost, memory, &change->owned) && add_debts(transfers, change) &&
-           leftovers_add(transfers, &change->lost) &&
+           leftovers_move(transfers, &change->lost, &change->owned) &&
            for_each_piece(transfers, &change->drained, note_successors, NULL) &&
            (change->lost.count == 0 || keep_owned(transfers, &change->owned)) &&
            drop_regrouped(transfers, change) && find_provisional(transfers, change) &&

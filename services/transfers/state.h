@@ -179,6 +179,7 @@ struct forgetting {
 /* leftovers.c */
 struct leftovers {
     struct ranges ranges;
+    struct ranges lost;   /* those that this process has owned, and does not own now */
     struct ranges doomed; /* the application has yet to take their DELETE */
     bool has_overflowed;  /* out of memory, so the store must be emptied instead */
 };
