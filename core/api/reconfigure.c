@@ -45,6 +45,7 @@ static enum henge_status change(struct henge_node *node, const struct henge_conf
     if (status == HENGE_OK) {
         node->seeds->version += !are_seeds_equal(&node->config, wanted);
         config_change(&node->config, wanted);
+        counter_set(&node->services.copying.mb_per_s, wanted->transfers_mb_per_s);
         maintenance_request(node->runtime);
     }
     return status;

@@ -105,6 +105,46 @@ const struct setting_type type_number = {
 const struct setting_type type_power_of_two = {
     .parse = number_parse, .print = number_print, .check = number_check};
 
+/* ---- rates: a number, or one of two words ---- */
+
+enum { RATE_MAX = 1000000 };
+
+/* 0 is rejected, because it could mean either word. */
+static bool rate_parse(struct henge_config *config, const struct setting *setting, char *text,
+                       struct report *report) {
+    uint64_t value = 0;
+    if (typed_is_word(text, "paused")) {
+        value = HENGE_COPYING_PAUSED;
+    } else if (!typed_is_word(text, "unlimited") &&
+               (!parse_value(setting, text, &value) || value == 0 || value > RATE_MAX)) {
+        report_add(report, "%s: \"%s\" is invalid; expected %s", setting->shown.key,
+                   quote(text).text, setting->shown.value_form);
+        return false;
+    }
+    setting_put_number(config, setting, value);
+    return true;
+}
+
+static int rate_print(const struct henge_config *config, const struct setting *setting, char *out,
+                      size_t bytes) {
+    const uint64_t value = setting_number(config, setting);
+    if (value == 0 || value == HENGE_COPYING_PAUSED) {
+        return snprintf(out, bytes, "%s", value == 0 ? "unlimited" : "paused");
+    }
+    return number_print(config, setting, out, bytes);
+}
+
+static void rate_check(const struct henge_config *config, const struct setting *setting,
+                       struct report *report) {
+    const uint64_t value = setting_number(config, setting);
+    if (value > RATE_MAX && value != HENGE_COPYING_PAUSED) {
+        report_add(report, "%s: must be %s", setting->shown.key, setting->shown.value_form);
+    }
+}
+
+const struct setting_type type_rate = {
+    .parse = rate_parse, .print = rate_print, .check = rate_check};
+
 /* ---- choices: words for 0, 1, ... ---- */
 
 enum { WORD_BYTES = 16 };

@@ -15,7 +15,7 @@
  *     policy.c        the defaults that ring.policy changes
  *     suggest.c       suggests a setting for an unknown key
  *     settings.c      the table; defaults and presets
- *     numbers.c       types: numbers, times, choices, yes or no
+ *     numbers.c       types: numbers, times, rates, choices, yes or no
  *     addresses.c     types: bind, advertise, networks, join
  *     metadata.c      type: meta
  *     secrets.c       types: key, ring_salt, key_file, topology.store
@@ -81,8 +81,8 @@ struct setting_type {
     bool parses_quotes; /* `parse` gets the text with its quotes, as each item may have some */
 };
 
-extern const struct setting_type type_number, type_power_of_two, type_choice, type_yes_no,
-    type_preset;
+extern const struct setting_type type_number, type_power_of_two, type_rate, type_choice,
+    type_yes_no, type_preset;
 extern const struct setting_type type_name, type_label, type_path, type_roles, type_affinity;
 extern const struct setting_type type_bind, type_advertise, type_networks, type_seeds;
 extern const struct setting_type type_metadata;

@@ -269,6 +269,12 @@ static const struct setting settings[] = {
     SETTING("ring.await_data", ring_await_data, yes_no, "yes | no", ALWAYS(0),
             "The node owns no keys until the application has fetched their data or the node "
             "is activated. Enable it for applications that store data."),
+    SETTING("transfers.mb_per_s", transfers_mb_per_s, rate, "unlimited | paused | 1..1000000",
+            CHANGES(ALWAYS(0)),
+            "Limit on the data that this member receives when keys move, and on the data that it "
+            "sends, in megabytes per second for each store. Lower it if copying slows requests "
+            "down; joins and drains then take longer, and lost copies are restored later. Applies "
+            "to applications that use henge's copier."),
     NUMBER("ring.placement_version", ring_placement_version, 0, 1000000000, ALWAYS(0),
            "With ring.policy = storage, a restarted member keeps its zone, region, vnodes and "
            "ring.even_zones, and refuses another ring_salt. Raise this number to adopt the "

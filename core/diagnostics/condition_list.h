@@ -80,6 +80,7 @@
     NODE(DISKS_SLOW, disks_slow, WARNING) \
     NODE(MEMBERS_SUSPECT, members_suspect, WARNING, UNSTABLE, .log_after_ms = ROUTINE_MS) \
     NODE(ENGINE_STALLED, engine_stalled, WARNING, UNSTABLE) \
+    SERVICE(COPYING_PAUSED, copying_paused, WARNING, BY_TRANSFERS) \
     NODE(DATA_INCOMPLETE, data_incomplete, WARNING, UNSTABLE, .log_after_ms = ROUTINE_MS) \
     NODE(MEMBERS_DOWN, members_down, WARNING) \
     NODE(REMOVALS_WITHHELD, removals_withheld, WARNING) \

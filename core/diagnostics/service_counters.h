@@ -40,9 +40,16 @@ struct replica_counters {
     struct henge_replica *owner; /* for henge_load_get; guarded by registry_lock */
 };
 
+/* All copiers of the node add to the first three, atomically. */
+struct copy_counters {
+    counter received_bytes, sent_bytes, bytes_per_s;
+    counter mb_per_s; /* the setting, which a reload changes while the copiers read it */
+};
+
 struct service_counters {
     struct topology_counters topology;
     struct replica_counters replica;
+    struct copy_counters copying;
     struct unsaved_files unsaved; /* including those of the node itself */
     counter replies_refused;      /* the exception: all messengers add to it, atomically */
 };

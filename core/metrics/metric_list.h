@@ -197,7 +197,16 @@
     X(GAUGE, transfers_progress_percent, counter_get(&transfers->progress_percent), \
       "How much of its ranges the least complete owner has.") \
     X(FLAG, transfers_is_blocked, counter_get(&transfers->is_blocked), \
-      "1 if keys are unavailable because an owner is waiting for a dead member.")
+      "1 if keys are unavailable because an owner is waiting for a dead member.") \
+    X(COUNTER, transfers_received_bytes, counter_get(&node->services.copying.received_bytes), \
+      "Bytes of records that this member has copied from others.") \
+    X(COUNTER, transfers_sent_bytes, counter_get(&node->services.copying.sent_bytes), \
+      "Bytes of records that others have copied from this member.") \
+    X(GAUGE, transfers_bytes_per_s, counter_get(&node->services.copying.bytes_per_s), \
+      "Rate at which this member is copying records, in both directions.") \
+    X(FLAG, transfers_is_paused, \
+      counter_get(&node->services.copying.mb_per_s) == HENGE_COPYING_PAUSED, \
+      "1 if an operator has paused the copying on this member.")
 
 /* Rendered only for a node that has a replica (henge/replica.h). */
 #define REPLICA_METRICS(X) \

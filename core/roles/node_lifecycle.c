@@ -142,6 +142,7 @@ static void env_init(struct henge_node *node) {
     const struct gossip_node_counters *gossip = &node->gossip->counters;
     struct service_env *env = &node->env;
     env->counters = &node->services;
+    counter_set(&node->services.copying.mb_per_s, node->config.transfers_mb_per_s);
     env->config = &node->config;
     env->clock = &runtime->loop.clock;
     env->wall_clock = &runtime->clock;

@@ -195,6 +195,7 @@ static void report_held_data(const struct henge_node *node) {
 static bool report_conditions(struct henge_node *node) {
     static const enum condition_id ids[STORE_CONDITIONS] = {
         [STORE_HANDOFF_STALLED] = CONDITION_HANDOFF_STALLED,
+        [STORE_COPYING_PAUSED] = CONDITION_COPYING_PAUSED,
         [STORE_NOT_INITIALIZED] = CONDITION_DATA_NOT_INITIALIZED,
         [STORE_STORES_DIFFER] = CONDITION_STORES_DIFFER,
         [STORE_HOLDERS_MISSING] = CONDITION_HOLDERS_MISSING,

@@ -84,6 +84,8 @@ enum henge_ring_policy {
     HENGE_RING_POLICY_STORAGE    /* late, and only if a majority finds that the rest can bear it */
 };
 
+#define HENGE_COPYING_PAUSED UINT32_MAX /* a value of transfers_mb_per_s */
+
 /* All settings. Initialize the struct with henge_config_init, then assign fields or call
  * henge_config_set. It owns no memory and may be copied.
  *
@@ -350,6 +352,11 @@ struct henge_config {
     /* ring.forget_dead_ms: after how long a dead owner stops counting toward the majority, even on
      * the minority side of a partition (0: never). For caches only. See docs/majority.md. */
     uint32_t ring_forget_dead_ms;
+    /* transfers.mb_per_s: unlimited | paused | 1..1000000 (unlimited). Limits what each copier
+     * (henge/copier.h) receives, and what it sends. The field is 0 for unlimited, and
+     * HENGE_COPYING_PAUSED for paused. */
+    uint32_t transfers_mb_per_s;
+    uint32_t transfers_reserved; /* 0 */
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

@@ -14,8 +14,8 @@
  *     }
  *
  * Repeat henge_fetch_next while it returns HENGE_OK or HENGE_BUSY, and keep polling the transfers
- * meanwhile. Make all calls on the thread that polls them. examples/quorum/mover.c does this
- * without blocking. */
+ * meanwhile. Make all calls on the thread that polls them. examples/quorum/upgrade.c does this
+ * without blocking. An engine that uses henge/copier.h needs none of it. */
 #ifndef HENGE_FETCH_H
 #define HENGE_FETCH_H
 

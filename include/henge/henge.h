@@ -9,9 +9,9 @@
  *   A cache or router    Also the owners of each key. The ring is eventually consistent, so nodes
  *                        disagree during a change or a partition.
  *                        reader.h, routing.h; examples/embed.c
- *   A storage engine     Also which ranges to fetch and delete, and which copies are complete. The
- *                        engine replicates its own data, and needs no external service.
- *                        transfers.h, fetch.h; examples/quorum, docs/storage-engines.md
+ *   A storage engine     Also moving the data when the ring changes, and which copies are complete.
+ *                        The engine replicates its own writes, and needs no external service.
+ *                        transfers.h, copier.h; examples/cache, examples/quorum
  *   A replicated store   henge replicates your engine, linearizably, with etcd or Kubernetes.
  *                        server.h, storage.h, replica.h; replication/examples/replica.c
  *
@@ -71,6 +71,7 @@
 #include <henge/conditions.h>
 #include <henge/config.h>
 #include <henge/connections.h>
+#include <henge/copier.h>
 #include <henge/events.h>
 #include <henge/fetch.h>
 #include <henge/follower.h>

@@ -162,6 +162,11 @@ struct henge_stats {
     char transfers_waiting_for[HENGE_NAME_BYTES];
 
     uint64_t replies_refused; /* calls of henge_reply and its variants that returned HENGE_FULL */
+
+    /* The pages that this node's copiers (henge/copier.h) have moved. The rate is of both
+     * directions, over the last second. */
+    uint64_t transfers_received_bytes, transfers_sent_bytes, transfers_bytes_per_s;
+    uint64_t transfers_is_paused;
 };
 
 /* Fills in as many fields as fit in stats_out->size_bytes, and zeroes any that this library does

@@ -7,7 +7,8 @@
  *   every owner has fetched the range from this member.
  * - It never reports a range as complete while all of its holders are unreachable.
  *
- * docs/storage-engines.md is the guide, and examples/quorum is a complete engine.
+ * docs/storage-engines.md is the guide, and examples/quorum is a complete engine. Most engines let
+ * a copier (henge/copier.h) run the loop below and do the copying.
  *
  * Create the transfers before the node accepts writes and, without has_quorum_writes, after it has
  * joined. A new store must also be initialized, once, on one of its members: see
@@ -148,7 +149,7 @@ struct henge_transfers_options {
      *
      * - A member that is dead or has left is forgotten when it leaves the ring. Keys without
      *   another complete copy become misses, and members get a DELETE for their outdated copies of
-     *   those ranges, even if they own them now.
+     *   those ranges, even if they own them now. So does a member that regains a range.
      * - A forgotten member that returns with its keys is emptied: its fetches are cancelled, and it
      *   gets a DELETE for all keys before the next FETCH. If it has had a majority throughout, and
      *   the member that forgot it has not, that one is emptied instead. So an even split empties
@@ -163,8 +164,11 @@ struct henge_transfers_options {
      *   no fetch, begin no later FETCH, and let none of those keys reach a client.
      * - If keys survive a restart, make sure that a crash cannot undo the DELETE before you call
      *   henge_transfers_poll again.
-     * - Former owners that stay up still hand off their keys, and keep them for keep_ms. So a
-     *   tombstone is needed until they have deleted them. */
+     * - Former owners that stay up still hand off their keys, and keep them for keep_ms. So
+     *   either keep tombstones until then, or add keys only from complete copies.
+     *
+     * A copier (henge/copier.h) sees to the first two, and henge_transfers_view_has is false for
+     * all keys concerned. docs/caches.md is the guide. */
     bool is_expendable;
     uint8_t reserved[7]; /* 0 */
 };

@@ -6,5 +6,5 @@ henge_room(transfers
         ranges.c release.c report.c retirement.c roster.c settled.c shortfall.c source.c
         state_file.c state_format.c store_wire.c tidiness.c transfers.c verify.c vote_tally.c witness.c
         database.c disk_counter.c directory.c store_files.c state_log.c state_rows.c
-        fetch_sources.c last_scan.c quiet.c standby.c successors.c takeover.c
+        extensions.c fetch_sources.c last_scan.c quiet.c standby.c successors.c takeover.c
         forgetting.c leftovers.c reunion.c)

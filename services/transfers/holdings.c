@@ -153,6 +153,10 @@ bool holdings_delete(struct holdings *holdings, uint64_t now_ns, struct range ra
     return true;
 }
 
+void holdings_extend_deletion(struct holdings *holdings, uint64_t now_ns) {
+    holdings->deleted_ns = now_ns;
+}
+
 void holdings_expire_deleted(struct holdings *holdings, uint64_t now_ns) {
     if (holdings->deleted.count > 0 && now_ns - holdings->deleted_ns >= DELETING_NS) {
         ranges_clear(&holdings->deleted, holdings->memory);

@@ -78,6 +78,8 @@ void holdings_discard(struct holdings *holdings);
 
 /* The application gets a DELETE for the range, which must be surplus. */
 bool holdings_delete(struct holdings *holdings, uint64_t now_ns, struct range range);
+/* The application has yet to finish removing them. */
+void holdings_extend_deletion(struct holdings *holdings, uint64_t now_ns);
 /* Forgets the deleted ranges once the application has had time to remove them. */
 void holdings_expire_deleted(struct holdings *holdings, uint64_t now_ns);
 

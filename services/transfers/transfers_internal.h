@@ -67,6 +67,7 @@
  *     own_marker.c     advertises that progress in the marker
  *     progress.c       henge_transfers_poll: input, output, drains and deletes
  *     transfers.c      the other public functions
+ *     extensions.c     the functions for the copier
  *     verify.c         asserts the invariants, after every simulated poll
  *
  * Functions that return bool return false when out of memory, unless they say otherwise. */

@@ -68,7 +68,7 @@ static const struct {
     [GROUP_HANDLERS] = {"Event handlers:", "on- handler-"},
     [GROUP_DETECTION] = {"Failure detection:", "preset profile probe- suspicion-"},
     [GROUP_GOSSIP] = {"Gossip and membership:", "gossip- tombstone- dead-shown-s"},
-    [GROUP_RING] = {"Ring:", "vnodes weight ring- publish- view-file"},
+    [GROUP_RING] = {"Ring:", "vnodes weight ring- transfers- publish- view-file"},
     [GROUP_HEALTH] = {"Member health:", "health-"},
     [GROUP_TOPOLOGY] = {"Managed topology and replication:", "topology- replica-"},
     [GROUP_RESOURCES] = {"Threads and limits:", ""}};

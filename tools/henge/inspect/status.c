@@ -1,6 +1,7 @@
 /* status.c - `henge status`: the cluster on one screen, and what is wrong with it. */
 #include "admin/common/health.h"
 #include "admin/common/json_tools.h"
+#include "admin/common/quantities.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/labeled.h"
 #include "tools/henge/cli/show.h"
@@ -100,6 +101,26 @@ static void transfers_print(const json_t *document, FILE *out) {
             incomplete, incomplete == 1 ? "" : "s", json_number(transfers, "progress_percent", 0),
             json_text(transfers, "waiting_for", "?"),
             json_flag(transfers, "is_blocked") ? " (blocked)" : "");
+}
+
+static void copying_print(const json_t *document, FILE *out) {
+    const json_t *transfers = json_object_get(document, "transfers");
+    const int64_t received = json_number(transfers, "received_bytes", 0);
+    const int64_t sent = json_number(transfers, "sent_bytes", 0);
+    const int64_t rate = json_number(transfers, "bytes_per_s", 0);
+    const bool is_paused = json_flag(transfers, "is_paused");
+    char text[QUANTITY_BYTES];
+    if (received == 0 && sent == 0 && !is_paused) {
+        return;
+    }
+    label_print("copying", out);
+    if (is_paused) {
+        fputs("paused", out);
+    } else {
+        fprintf(out, "%s/s", quantity_bytes((double)rate, text));
+    }
+    fprintf(out, "; this member has received %s", quantity_bytes((double)received, text));
+    fprintf(out, " and sent %s\n", quantity_bytes((double)sent, text));
 }
 
 /* Primaries can be balanced while replicas are not. */
@@ -241,6 +262,7 @@ void show_status(const json_t *document, FILE *out) {
     majority_print(json_object_get(document, "self"), out);
     draining_print(json_object_get(document, "draining"), out);
     transfers_print(document, out);
+    copying_print(document, out);
     (void)show_topology_summary(json_object_get(document, "topology"), out);
     versions_print(document, out);
     zones_print(json_object_get(document, "zones"), out);
