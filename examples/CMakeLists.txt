@@ -19,13 +19,21 @@ if(TARGET henge_static)
 
     henge_example_test(example_network_check TIER quick PROGRAM example_network ARGUMENTS --check)
 
+    if(HENGE_PROGRAMS) # tested by tests/integration/cache
+        set(cache_engine cache/client.c cache/main.c cache/protocol.c cache/record.c cache/table.c)
+        add_executable(example_cache ${cache_engine} cache/cluster.c)
+        target_link_libraries(example_cache PRIVATE henge_admin_shared Threads::Threads)
+        add_executable(example_cache_standalone ${cache_engine} cache/standalone.c)
+        target_link_libraries(example_cache_standalone PRIVATE PkgConfig::XXHASH Threads::Threads)
+    endif()
+
     pkg_check_modules(MICROHTTPD IMPORTED_TARGET libmicrohttpd)
     pkg_check_modules(QUORUM_LMDB IMPORTED_TARGET lmdb)
     if(HENGE_PROGRAMS AND QUORUM_LMDB_FOUND AND MICROHTTPD_FOUND) # tested by tests/integration/quorum
         add_executable(example_quorum
             quorum/admin.c quorum/changes.c quorum/disk.c quorum/http.c quorum/loop.c quorum/main.c
             quorum/mover.c quorum/quorum.c quorum/record.c quorum/repair.c quorum/replica.c quorum/rpc.c
-            quorum/upload.c quorum/writer.c)
+            quorum/upgrade.c quorum/upload.c quorum/writer.c)
         target_link_libraries(example_quorum PRIVATE
             henge_admin_shared PkgConfig::QUORUM_LMDB PkgConfig::MICROHTTPD Threads::Threads)
     endif()
@@ -36,7 +44,7 @@ if(HENGE_INSTALL)
     install(FILES cluster.c embed.c embed.cpp loop.c network.c ping.c plan.c
         prefork.c sessions.c simulate.c watch.c workers.c
         DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development)
-    install(DIRECTORY quorum DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development
+    install(DIRECTORY cache quorum DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development
         FILES_MATCHING PATTERN "*.[ch]" PATTERN "*.sim" PATTERN README.md)
     install(PROGRAMS quorum/check-reads quorum/practice.sh
         DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples/quorum COMPONENT development)

@@ -46,7 +46,8 @@ struct henge_admin *admin_open(struct store *store, const struct henge_config *c
                                                 .log = log,
                                                 .context = store,
                                                 .ready = check_ready,
-                                                .metrics = add_metrics};
+                                                .metrics = add_metrics,
+                                                .reload = read_settings};
     struct henge_admin *admin;
     char reason[HENGE_REASON_BYTES];
     if (henge_admin_open(store->node, config, &options, &admin, reason, sizeof(reason)) !=

@@ -19,12 +19,23 @@ enum { EXIT_USAGE = 2 };
 
 /* --- Settings --- */
 
+enum henge_status read_settings(void *context, struct henge_config *config, char *reason,
+                                size_t bytes) {
+    const char *file = getenv("STORE_CONFIG");
+    (void)context;
+    henge_config_init(config, HENGE_PRESET_LAN);
+    const bool is_valid =
+        (file == NULL || henge_config_load(config, file, reason, bytes) == HENGE_OK) &&
+        henge_config_load_environment(config, reason, bytes) == HENGE_OK &&
+        henge_config_set(config, "ring.policy", "storage", reason, bytes) == HENGE_OK &&
+        henge_config_set(config, "ring.await_data", "yes", reason, bytes) == HENGE_OK &&
+        henge_config_set(config, "meta", HAS_COPIER "=yes", reason, bytes) == HENGE_OK;
+    return is_valid ? HENGE_OK : HENGE_INVALID;
+}
+
 static void load_config(struct henge_config *config) {
     char reason[HENGE_REASON_BYTES];
-    henge_config_init(config, HENGE_PRESET_LAN);
-    if (henge_config_load_environment(config, reason, sizeof(reason)) != HENGE_OK ||
-        henge_config_set(config, "ring.policy", "storage", reason, sizeof(reason)) != HENGE_OK ||
-        henge_config_set(config, "ring.await_data", "yes", reason, sizeof(reason)) != HENGE_OK) {
+    if (read_settings(NULL, config, reason, sizeof(reason)) != HENGE_OK) {
         errx(EXIT_USAGE, "%s", reason);
     }
     if (config->data_dir[0] == '\0') {
@@ -188,6 +199,12 @@ static void open_disk(struct store *store, const struct henge_config *config) {
              "including deleted ones, start once with --restored",
              config->data_dir, config->name);
     }
+}
+
+void stop_member(struct store *store, enum ending ending) {
+    store->ending = ending;
+    store->is_stopping = true;
+    kill(getpid(), SIGTERM); /* wakes the main thread */
 }
 
 /* Serves until a signal arrives, which the mover also sends when the member has to leave. */

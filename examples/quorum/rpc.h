@@ -13,7 +13,7 @@
 enum request_kind {
     READ,   /* return the record with the key of the one that follows */
     WRITE,  /* merge the records that follow */
-    FETCH,  /* return the first page of the span */
+    FETCH,  /* return the first page of the span; only upgrade.c sends it */
     REPAIR, /* the same, but only from a complete copy */
     PURGE   /* erase the tombstones that follow */
 };

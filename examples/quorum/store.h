@@ -13,6 +13,7 @@
 
 /* The quorum stays at two even if the ring has fewer than three members. */
 enum { REPLICAS = 3, QUORUM = 2 };
+enum { FETCHES_MAX = 8 };
 
 /* Why the member stops. */
 enum ending { RESTARTING = 0, DRAINED, DISK_REFUSED };
@@ -54,6 +55,13 @@ struct worker {
 void loop_run(struct worker *worker);   /* serves clients and members */
 void writer_run(struct worker *worker); /* commits changes, and moves data when henge says so */
 void repair_run(struct worker *worker); /* repairs missed writes, and drops old tombstones */
+
+/* Makes the member stop. Any thread. */
+void stop_member(struct store *store, enum ending ending);
+
+/* Reads henge's settings, at the start and for `henge reload`. */
+enum henge_status read_settings(void *context, struct henge_config *config, char *reason,
+                                size_t bytes);
 
 /* Starts the operator interface, which may be NULL if the environment asks for none. */
 struct henge_admin *admin_open(struct store *store, const struct henge_config *config,

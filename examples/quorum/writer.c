@@ -1,8 +1,8 @@
 /* writer.c - the only thread that changes the disk.
  *
  * Each transaction has all changes that have arrived during the previous one, so they share one
- * sync. This is called group commit. The thread also polls the transfers, so if the disk hangs,
- * the polls stop, and henge no longer counts on this copy. */
+ * sync. This is called group commit. The thread also runs the mover, so if the disk hangs,
+ * that stops, and henge no longer counts on this copy. */
 #include "mover.h"
 
 enum { ADVANCE_INTERVAL_MS = 1000 };
@@ -49,34 +49,33 @@ static void hand_back(struct changes *group) {
     }
 }
 
-/* A DELETE must spare the writes that are accepted after it was taken. So the events are taken
- * inside the transaction, ahead of the writes. */
-static void commit_group(struct worker *worker, struct mover *mover, struct advance *advance) {
+/* A drop must spare the writes that are accepted after it was handed out. So the mover works inside
+ * the transaction, ahead of the writes. Returns when it has more to do. */
+static uint64_t commit_group(struct worker *worker, struct mover *mover, struct advance *advance) {
     const struct disk *disk = &worker->store->disk;
     struct changes group = {0};
 
     MDB_txn *txn = disk_begin(disk);
-    mover_take_events(mover, txn);
-    mover_take_page(mover, txn);
+    const uint64_t due_ns = mover_run(mover, txn);
     mailbox_collect(&worker->mailbox, &group);
     for (struct change *change = group.first; change != NULL; change = change->next) {
         apply(disk, txn, change);
     }
     commit(worker->store, txn, advance);
     hand_back(&group);
+    return due_ns;
 }
 
 void writer_run(struct worker *worker) {
     struct store *store = worker->store;
     struct mover mover = {.worker = worker};
     struct advance advance = {0};
-    while (!store->is_closing || worker->rounds > 0) {
-        const uint64_t poll_ns = mover_poll(&mover);
-        commit_group(worker, &mover, &advance);
-        const uint64_t fetch_ns = mover_continue(&mover);
-        rpc_wait(worker, henge_transfers_fd(store->transfers),
-                 fetch_ns < poll_ns ? fetch_ns : poll_ns);
+    while (!store->is_closing) {
+        const uint64_t due_ns = commit_group(worker, &mover, &advance);
+        mover_check_state(store);
+        rpc_wait(worker, mover.fd, due_ns);
     }
+    mover_stop(&mover);
     advance.due_ns = 0; /* the last changes get a version too */
     commit(store, disk_begin(&store->disk), &advance);
 }

@@ -7,6 +7,7 @@
     namespaces       a private network with a bridge, and firewall rules between its hosts
     resp, web        a Redis client and an HTTP client
     daemons          henged and the henge command
+    caches           examples/cache
 
 The replication layer adds these, in replication/tests/harness:
 

@@ -116,7 +116,8 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
         SCRIPT page.py ARGUMENTS docs/tutorial-storage.md)
     henge_integration_test(page_procedures TIER ci TIMEOUT 900
         SCRIPT page.py ARGUMENTS docs/operating/procedures.md)
-    henge_needs_installed_tree(page_tutorial_storage page_procedures)
+    henge_integration_test(page_caches TIER ci SCRIPT page.py ARGUMENTS docs/caches.md)
+    henge_needs_installed_tree(page_tutorial_storage page_procedures page_caches)
     henge_waits(40 page_tutorial_storage page_procedures)
     henge_integration_test(page_simulator TIER long
         SCRIPT page.py ARGUMENTS docs/benchmarking/simulator.md)
@@ -224,6 +225,17 @@ if(HENGE_SANITIZE STREQUAL "") # a sanitizer's runtime must be the first library
     add_library(hangs MODULE hangs.c)
     set_target_properties(hangs PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/nemesis)
     add_dependencies(integration_tests hangs)
+endif()
+
+if(TARGET example_cache)
+    add_dependencies(integration_tests example_cache)
+    foreach(copies 1 2)
+        henge_integration_test(cache_copies_${copies} TIER ci SANITIZED long SCRIPT cache/maintenance.py
+            ARGUMENTS $<TARGET_FILE:example_cache> ${copies})
+        henge_waits(30 cache_copies_${copies})
+    endforeach()
+    henge_integration_test(cache_protocol TIER ci SCRIPT cache/protocol.py
+        ARGUMENTS $<TARGET_FILE:example_cache>)
 endif()
 
 if(TARGET example_quorum)
