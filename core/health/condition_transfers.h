@@ -1,8 +1,9 @@
 /* core/health/condition_transfers.h - the rules of data_incomplete and await_data_missing, and the
  * transfers' metrics.
  *
- * The first and the last are derived from the markers in the newest view (membership/state/store_marker.h), so a
- * member that stores nothing reports them too. Gossip thread only. */
+ * The first and the last are derived from the markers in the newest view
+ * (membership/state/store_marker.h), so a member that stores nothing reports them too. Gossip
+ * thread only. */
 #ifndef CORE_HEALTH_CONDITION_TRANSFERS_H
 #define CORE_HEALTH_CONDITION_TRANSFERS_H
 

@@ -8,8 +8,9 @@
  *     otherwise                                              the member is emptied
  *
  * A question empties the store in the second case, if the member has run without it, and otherwise
- * has no effect. So it takes two running processes to empty one, which a crash does not leave. An emptied store
- * continues under a new instance, so that all others treat it like one that has restarted empty.
+ * has no effect. So it takes two running processes to empty one, which a crash does not leave. An
+ * emptied store continues under a new instance, so that all others treat it like one that has
+ * restarted empty.
  *
  * A store that starts, or has been emptied, copies another's marks before it fetches. A side thus
  * keeps them when its members are replaced. A store that was absent makes the same request, which a

@@ -92,7 +92,7 @@ static void split_off_minority() {
         henge_down_members_get(machine_node(&any_member_but(nullptr)->machine), nullptr, 0, &dead),
         HENGE_OK);
     const uint32_t count = 1 + below((cache.fleet.processes_count - 1) / 2);
-    if (cache.fleet.processes_count <= 2 * count + dead) {
+    if (cache.fleet.processes_count <= dead + count + count) {
         return;
     }
     struct cache_member *member = nullptr;
