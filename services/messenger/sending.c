@@ -248,6 +248,16 @@ keep_for_retries(struct henge_messenger *messenger, struct request *request,
     return HENGE_OK;
 }
 
+/* A request for one member stays bound to it, even if nothing could be queued. `connection` is NULL
+ * unless its queue is full. */
+static void retry_note_member(struct request *request, const struct connection *connection) {
+    struct henge_message *message = &request->retry->message;
+    request->slot = message->target == HENGE_TO_MEMBER ? message->slot : HENGE_NO_SLOT;
+    if (connection != NULL) {
+        message->generation = connection->generation;
+    }
+}
+
 static enum henge_status request_send(struct henge_messenger *messenger, enum order order,
                                       const struct henge_message *message,
                                       const struct message_parts parts, uint64_t *id_out) {
@@ -294,7 +304,7 @@ static enum henge_status request_send(struct henge_messenger *messenger, enum or
         request_attach(messenger, request, connection, kind, message_bytes(&wire_header));
         flush_early(messenger, connection);
     } else {
-        request->slot = HENGE_NO_SLOT;
+        retry_note_member(request, connection);
         request_fail(messenger, request, failure);
     }
     if (id_out != NULL) {
