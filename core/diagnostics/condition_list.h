@@ -40,6 +40,7 @@
             .log_after_ms = ROUTINE_MS) \
     SERVICE(HOLDERS_MISSING, holders_missing, CRITICAL, BY_TRANSFERS, .hold_ms = ROUTINE_MS) \
     SERVICE(DISKS_MISSING, disks_missing, CRITICAL, BY_TRANSFERS) \
+    SERVICE(REPLICAS_DIFFER, replicas_differ, CRITICAL, BY_TRANSFERS, UNREADY, UNSTABLE) \
     NODE(MEMBERS_UNSUPPORTED, members_unsupported, CRITICAL) \
     NODE(MEMBER_TABLE_FULL, member_table_full, CRITICAL, MISROUTES) \
     NODE(RING_TOO_LARGE, ring_too_large, CRITICAL, UNSTABLE, MISROUTES) \

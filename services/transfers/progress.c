@@ -92,6 +92,7 @@ static bool may_fetch(const struct henge_transfers *transfers) {
            !transfers->roster.is_pending && !disk_is_in_doubt(&transfers->disk) &&
            !transfers->disk.must_delete && !admission_awaits_founders(transfers) &&
            !reunion_holds_up_transfers(transfers) &&
+           roster_find_other_replicas(transfers) == nullptr &&
            transfers->now_ns - transfers->rings.changed_ns >= transfers->settle_ns;
 }
 

@@ -489,7 +489,23 @@ void report_shortfall(struct henge_transfers *transfers, struct shortfall shortf
     }
 }
 
+static void report_replicas(struct henge_transfers *transfers) {
+    const struct store_peer *owner = roster_find_other_replicas(transfers);
+    struct henge_condition_state state = {};
+    if (owner != nullptr) {
+        CONDITION_CAUSE(
+            &state,
+            "%s cannot join the store, because it keeps %u copies of each key, and %s keeps %u",
+            transfers->self->name, transfers->replicas, owner->name, owner->marker.replicas);
+        CONDITION_REMEDY(
+            &state,
+            "restart it with the same number of replicas as the others; to change that number, restart all members together");
+    }
+    report_condition(transfers, STORE_REPLICAS_DIFFER, &state, &transfers->reports.replicas);
+}
+
 void report_step(struct henge_transfers *transfers) {
+    report_replicas(transfers);
     report_handoffs(transfers);
     report_disk(transfers);
     report_stores(transfers);

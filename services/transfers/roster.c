@@ -525,3 +525,16 @@ bool roster_scan(struct henge_transfers *transfers, const struct henge_view *vie
     release_scanned(&transfers->release, henge_view_number(view));
     return true;
 }
+
+const struct store_peer *roster_find_other_replicas(const struct henge_transfers *transfers) {
+    const bool is_joining =
+        transfers->is_expendable && transfers->self->state == HENGE_RING_JOINING;
+    for (uint32_t i = 0; is_joining && i < transfers->peers.count; i++) {
+        const struct store_peer *peer = transfers->peers.all[i];
+        if (peer_is_paired(peer) && peer->is_in_ring[HENGE_RING_CURRENT] &&
+            peer->marker.replicas != 0 && peer->marker.replicas != transfers->replicas) {
+            return peer;
+        }
+    }
+    return nullptr;
+}

@@ -296,8 +296,8 @@ struct reports {
     char stalled_owners[HENGE_NAME_BYTES + 24];
     uint8_t percent;
     uint64_t blocker;
-    /* Hashes of the causes of three conditions; 0: it does not hold. */
-    uint64_t holders, stores, disks;
+    /* Hashes of the causes of four conditions; 0: it does not hold. */
+    uint64_t holders, stores, disks, replicas;
     bool has_refusal, has_discard, has_refill;
 };
 

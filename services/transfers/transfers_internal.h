@@ -311,6 +311,9 @@ bool roster_remove_holds(struct henge_transfers *transfers, struct store_peer *p
 /* This store is about to announce the digest, or has announced the marker. */
 void roster_own_digest(struct henge_transfers *transfers, uint32_t digest);
 void roster_own_marker(struct henge_transfers *transfers, const struct marker *marker);
+/* With is_expendable, returns an owner that has another number of replicas than this joining store,
+ * or nullptr. They would disagree on who must get a write, so the joiner must not fetch. */
+const struct store_peer *roster_find_other_replicas(const struct henge_transfers *transfers);
 void roster_note(struct henge_transfers *transfers, const struct store_note *note);
 bool roster_reaches_owners(const struct henge_transfers *transfers);
 /* Updates henge_transfers_sees_majority, which can change without a new view. */

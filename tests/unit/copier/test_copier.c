@@ -172,6 +172,19 @@ Test(copier, a_range_that_returns_to_a_cache_brings_no_old_keys_with_it) {
     engines_settle();
 }
 
+Test(copier, a_cache_with_another_number_of_copies_stays_joining) {
+    engines_begin(11, 2);
+    engines_transfers.is_expendable = true;
+    engines_fill(3);
+    engines_transfers.replicas = 1;
+    engine_start(3);
+    engines_run(30000);
+    const struct henge_condition_state *state = condition_of(hosts[3].node, "replicas_differ");
+    cr_assert(state != nullptr && strstr(state->cause, "keeps 2") != nullptr);
+    cr_expect(engines[3].merges == 0 &&
+              henge_transfers_get_state(engines[3].transfers) == HENGE_TRANSFERS_INCOMPLETE);
+}
+
 static int choose_host(bool is_running) {
     for (;;) {
         const int host = (int)random_below(&engines_random, 7);

@@ -34,10 +34,11 @@ Test(managed_conditions, every_condition_has_a_rule_a_cause_and_a_remedy) {
         cr_expect((rule->service == CONDITION_BY_TOPOLOGY) == (topology_rules[id].holds != NULL),
                   "%s: its row and topology_rules disagree", rule->name);
         cr_expect((rule->service == CONDITION_BY_TRANSFERS) ==
-                      (id == CONDITION_COPYING_PAUSED || id == CONDITION_HANDOFF_STALLED ||
-                       id == CONDITION_HOLDERS_MISSING || id == CONDITION_TRANSFERS_REFUSED ||
-                       id == CONDITION_DISK_REFUSED || id == CONDITION_DATA_NOT_INITIALIZED ||
-                       id == CONDITION_STORES_DIFFER || id == CONDITION_DISKS_MISSING),
+                      (id == CONDITION_COPYING_PAUSED || id == CONDITION_REPLICAS_DIFFER ||
+                       id == CONDITION_HANDOFF_STALLED || id == CONDITION_HOLDERS_MISSING ||
+                       id == CONDITION_TRANSFERS_REFUSED || id == CONDITION_DISK_REFUSED ||
+                       id == CONDITION_DATA_NOT_INITIALIZED || id == CONDITION_STORES_DIFFER ||
+                       id == CONDITION_DISKS_MISSING),
                   "%s: the transfers have no such rule", rule->name);
         /* That text names the member that caused it, so test_releases.c raises it. */
         if (rule->holds != NULL && id != CONDITION_UPGRADE_REFUSED) {
