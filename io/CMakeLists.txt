@@ -11,6 +11,7 @@ henge_room(io
         epoll/epoll_datagram.c
         epoll/epoll_stream.c
         epoll/epoll_transport.c
+        epoll/wakeup.c
         transport/descriptor_set.c transport/event_set.c
         virtual/memory_transport.c
         transport/proactor.c transport/proactor_accept.c transport/proactor_endpoint.c

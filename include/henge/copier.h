@@ -34,8 +34,8 @@
  * docs/caches.md and docs/storage-engines.md are the guides, and examples/cache is a complete
  * engine. The setting transfers.mb_per_s limits or pauses the copying.
  *
- * One application thread at a time may use a copier, and that is also the thread of its
- * transfers. */
+ * One application thread at a time may use a copier and its transfers. It need not be the one that
+ * created them. */
 #ifndef HENGE_COPIER_H
 #define HENGE_COPIER_H
 
@@ -80,8 +80,8 @@ enum henge_task_type {
     /* Store each record of `page` unless its key has the same or a newer version. Records can
      * arrive more than once, and in any order.
      *
-     * The ranges are those in which the source's copy is complete. Any other record is from a former
-     * owner or a partial copy, and may be much older than the page. An engine that evicts keys, or
+     * The ranges are those in which the source's copy is complete. Any other record is from a
+     * former owner or a partial copy, and may be long outdated. An engine that evicts keys, or
      * drops tombstones after a time, must let such a record update a key, but never add one. */
     HENGE_TASK_MERGE,
     /* Continue at `cursor`, and delete records in the ranges. Either advance the cursor or set

@@ -12,10 +12,10 @@
 #include "base/hash.h"
 #include "core/diagnostics/condition_text.h"
 #include "core/roles/messenger_io.h"
+#include "io/epoll/wakeup.h"
 #include "io/transport/reason.h"
 #include "services/copier/jobs.h"
 #include "services/copier/scans.h"
-#include "services/copier/wakeup.h"
 #include "services/transfers/extensions.h"
 #include <errno.h>
 #include <string.h>

@@ -6,7 +6,7 @@
 #ifndef SERVICES_COPIER_METER_H
 #define SERVICES_COPIER_METER_H
 
-#include "core/diagnostics/service_counters.h"
+#include "core/service/service.h"
 
 enum direction { INCOMING = 0, OUTGOING, DIRECTIONS };
 

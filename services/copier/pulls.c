@@ -12,6 +12,7 @@ constexpr uint64_t GATHER_MAX_NS = 1000 * NS_PER_MS;
 /* A pull that fails loses its cursor, so a source that has answered before gets time to recover. */
 constexpr uint64_t PATIENCE_NS = 30 * NS_PER_S;
 constexpr uint64_t RETRY_NS = 250 * NS_PER_MS;
+constexpr uint64_t LOG_NS = 60 * NS_PER_S;
 
 /* Returns the pull that follows the link, or nullptr. */
 static struct pull *after(const struct pulls *pulls, const struct list_link *link) {
@@ -125,8 +126,32 @@ struct pull *pulls_take_ended(struct pulls *pulls) {
 
 /* --- Requests --- */
 
-static void retry_or_fail(const struct pulls *pulls, struct pull *pull) {
+/* Failures are routine while members start and stop, so only a minute of them is logged. */
+static void note_failure(struct pulls *pulls, const struct pull *pull, enum henge_status status) {
+    const struct copy_context *context = pulls->context;
+    const struct henge_view *view;
+    struct henge_member member;
+    if (context->now_ns - pulls->failed_ns >= LOG_NS || pulls->log_ns == 0) {
+        pulls->log_ns = context->now_ns + LOG_NS;
+    }
+    pulls->failed_ns = context->now_ns;
+    if (context->now_ns < pulls->log_ns) {
+        return;
+    }
+    pulls->log_ns += LOG_NS;
+    henge_reader_begin(context->reader, &view);
+    if (henge_members_by_slot(view, pull->source.slot, &member) == HENGE_OK) {
+        log_write(context->env->log, HENGE_LOG_WARN,
+                  "%s: copying has kept failing for a minute, most recently from %s (%s). Check "
+                  "that it runs a copier, and can deliver a page within ten seconds",
+                  context->env->config->name, member.name, henge_status_text(status));
+    }
+    henge_reader_end(context->reader);
+}
+
+static void retry_or_fail(struct pulls *pulls, struct pull *pull, enum henge_status status) {
     const uint64_t now_ns = pulls->context->now_ns;
+    note_failure(pulls, pull, status);
     const bool has_hope = pull->answered_ns != 0 && now_ns - pull->answered_ns < PATIENCE_NS;
     pull->stage = has_hope ? PULL_ASKING : PULL_FAILED;
     pull->due_ns = now_ns + RETRY_NS;
@@ -162,7 +187,7 @@ static void send_request(struct pulls *pulls, struct pull *pull) {
     } else if (status == HENGE_GONE || status == HENGE_NOT_FOUND) {
         pull->stage = PULL_FAILED; /* the source has died, left or restarted */
     } else {
-        retry_or_fail(pulls, pull);
+        retry_or_fail(pulls, pull, status);
     }
 }
 
@@ -277,7 +302,7 @@ bool pulls_receive(struct pulls *pulls, const struct henge_message_event *event,
     }
     if (event->status != HENGE_OK ||
         !page_reply_decode(event->payload, event->payload_bytes, &reply)) {
-        retry_or_fail(pulls, pull);
+        retry_or_fail(pulls, pull, event->status != HENGE_OK ? event->status : HENGE_UNSUPPORTED);
         return false;
     }
     pull->answered_ns = now_ns;
@@ -289,11 +314,12 @@ bool pulls_receive(struct pulls *pulls, const struct henge_message_event *event,
     }
     /* The engine may have dropped a tombstone for one of the records of an old page. */
     if (now_ns - pull->asked_ns >= HENGE_PAGE_DEADLINE_MS * NS_PER_MS) {
+        note_failure(pulls, pull, HENGE_TIMEOUT);
         return false;
     }
     const bool has_records = reply.kind == PAGE_FOLLOWS && reply.page_bytes > 0;
     if (has_records && !keep_page(pulls, event, reply.page_bytes)) {
-        retry_or_fail(pulls, pull);
+        retry_or_fail(pulls, pull, HENGE_NO_MEMORY);
         return false;
     }
     advance(pulls, pull, &reply);
@@ -318,12 +344,25 @@ void pulls_end_task(struct pulls *pulls, const struct henge_task *task) {
     }
 }
 
+static bool is_urgent(const struct pull *pull) {
+    for (uint32_t i = 0; i < pull->parts_count; i++) {
+        if (pull->parts[i].is_urgent) {
+            return true;
+        }
+    }
+    return false;
+}
+
 uint32_t pulls_find_pause(const struct pulls *pulls, uint32_t self) {
     const bool is_paused = meter_is_paused(&pulls->context->meter);
     FOR_EACH_PULL(pull, pulls) {
-        for (uint32_t i = 0; (is_paused || pull->is_paused) && i < pull->parts_count; i++) {
-            if (pull->parts[i].is_urgent) {
-                return is_paused ? self : pull->source.slot;
+        if (is_paused && is_urgent(pull)) {
+            return self;
+        }
+        for (const struct pull *queued = pull; !is_paused && pull->is_paused && queued != nullptr;
+             queued = after(pulls, &queued->link)) {
+            if (has_source(queued, pull->source) && is_urgent(queued)) {
+                return pull->source.slot;
             }
         }
     }

@@ -55,6 +55,7 @@ struct pulls {
     struct range_set set;
     void *page; /* of a MERGE */
     size_t page_capacity;
+    uint64_t failed_ns, log_ns; /* of the last failure, and when further ones are logged */
 };
 
 void pulls_open(struct pulls *pulls, struct copy_context *context);

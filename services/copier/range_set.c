@@ -40,7 +40,7 @@ void range_set_begin_task(struct range_set *set, enum henge_task_type type,
     memcpy(task_out->cursor, cursor, sizeof(task_out->cursor));
 }
 
-/* A scan tests every key of a table, in no useful order, so the search has no branch on the hash. */
+/* A scan tests every key of a table, in no useful order, so the search does not branch on it. */
 bool henge_task_covers(const struct henge_task *task, uint64_t hash) {
     const struct henge_hash_range *range = task->ranges;
     size_t count = task->ranges_count;

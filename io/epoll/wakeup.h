@@ -1,7 +1,7 @@
-/* services/copier/wakeup.h - one descriptor that stands for two others and a deadline. It belongs
- * to the thread of the copier. */
-#ifndef SERVICES_COPIER_WAKEUP_H
-#define SERVICES_COPIER_WAKEUP_H
+/* io/epoll/wakeup.h - one descriptor that stands for two others and a deadline. One thread at a
+ * time may use it. */
+#ifndef IO_EPOLL_WAKEUP_H
+#define IO_EPOLL_WAKEUP_H
 
 #include <stdint.h>
 

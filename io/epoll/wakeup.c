@@ -1,5 +1,5 @@
-/* services/copier/wakeup.c - see wakeup.h. */
-#include "services/copier/wakeup.h"
+/* io/epoll/wakeup.c - see wakeup.h. */
+#include "io/epoll/wakeup.h"
 #include "base/clock.h"
 #include <poll.h>
 #include <sys/epoll.h>
