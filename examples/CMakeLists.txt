@@ -24,7 +24,7 @@ if(TARGET henge_static)
         add_executable(example_cache ${cache_engine} cache/cluster.c)
         target_link_libraries(example_cache PRIVATE henge_admin_shared Threads::Threads)
         add_executable(example_cache_standalone ${cache_engine} cache/standalone.c)
-        target_link_libraries(example_cache_standalone PRIVATE PkgConfig::XXHASH Threads::Threads)
+        target_link_libraries(example_cache_standalone PRIVATE Threads::Threads)
     endif()
 
     pkg_check_modules(MICROHTTPD IMPORTED_TARGET libmicrohttpd)

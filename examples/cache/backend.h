@@ -28,9 +28,10 @@ uint64_t backend_hash(const struct record *record);
 void backend_submit(struct backend *backend, uint64_t hash, struct record *request,
                     struct command *command);
 
-/* Returns the time until the next call in milliseconds, unless the descriptor, which may be -1,
- * becomes readable earlier. */
-int backend_poll(struct backend *backend);
+/* Call the first before sleeping for at most the milliseconds that it returns. Call the second if
+ * that was 0, or if the descriptor, which may be -1, is readable. */
+int backend_flush(struct backend *backend);
+void backend_poll(struct backend *backend);
 int backend_fd(const struct backend *backend);
 
 /* Call it when all commands have finished. It may block for some seconds. */

@@ -1,7 +1,7 @@
 /* client.c - see client.h.
  *
- * A backend may finish commands in any order, so each client has a queue, and its replies leave from
- * the front. A backend may also retry a request, and a later one could then overtake it. So a
+ * A backend may finish commands in any order, so each client has a queue, and its replies leave
+ * from the front. A backend may also retry a request, and a later one could then overtake it. So a
  * command does not start while an earlier one on its key is in flight, unless both are reads. */
 #include "client.h"
 
@@ -212,7 +212,9 @@ static void serve(struct client *client) {
     }
 }
 
-static void wait_for_events(struct loop *loop, int timeout_ms) {
+static void wait_for_events(struct loop *loop) {
+    const int timeout_ms = backend_flush(loop->backend);
+    bool is_backend_due = timeout_ms == 0;
     struct epoll_event events[EVENTS_MAX];
     struct client *client;
     if (loop->accept_s != 0 && time(NULL) >= loop->accept_s) {
@@ -223,12 +225,17 @@ static void wait_for_events(struct loop *loop, int timeout_ms) {
     for (int i = 0; i < count; i++) {
         if (events[i].data.ptr == loop) {
             accept_client(loop);
-        } else if ((client = events[i].data.ptr) != NULL) {
+        } else if ((client = events[i].data.ptr) == NULL) {
+            is_backend_due = true;
+        } else {
             if ((client->events & EPOLLIN) != 0) {
                 receive_input(client);
             }
             make_ready(client);
         }
+    }
+    if (is_backend_due) {
+        backend_poll(loop->backend);
     }
 }
 
@@ -243,8 +250,7 @@ void *serve_clients(void *listener) {
         watch(&loop, EPOLL_CTL_ADD, backend_fd(loop.backend), EPOLLIN, NULL);
     }
     while (!is_stopping || !LIST_EMPTY(&loop.clients)) {
-        const int timeout_ms = backend_poll(loop.backend);
-        wait_for_events(&loop, STAILQ_EMPTY(&loop.ready) ? timeout_ms : 0);
+        wait_for_events(&loop);
         for (client = is_stopping ? LIST_FIRST(&loop.clients) : NULL; client != NULL;
              client = LIST_NEXT(client, link)) {
             make_ready(client);

@@ -31,10 +31,12 @@ static void check(enum henge_status status, const char *message) {
 struct backend {
     struct henge_reader *reader;
     struct henge_messenger *messenger;
+    struct operation *unsent; /* their replies did not fit in the queue */
     bool has_finished;
 };
 
 struct operation {
+    struct operation *next;
     struct command *command; /* of a client; NULL if another member has forwarded it */
     uint64_t id;             /* of that member's request */
     uint64_t hash;
@@ -121,9 +123,12 @@ static void finish_if_answered(struct backend *backend, struct operation *operat
     }
     if (operation->command != NULL) {
         command_finish(operation->command, result);
+    } else if (henge_reply(backend->messenger, operation->id, result,
+                           result != NULL ? record_size(result) : 0) == HENGE_FULL) {
+        operation->next = backend->unsent;
+        backend->unsent = operation;
+        return;
     } else {
-        (void)!henge_reply(backend->messenger, operation->id, result,
-                           result != NULL ? record_size(result) : 0);
         free(result);
     }
     free(operation->request);
@@ -177,11 +182,10 @@ static void take_reply(struct backend *backend, const struct henge_message_event
     finish_if_answered(backend, operation);
 }
 
-int backend_poll(struct backend *backend) {
+void backend_poll(struct backend *backend) {
     struct henge_message_event event;
-    const uint64_t now_ns = read_clock_ns(CLOCK_MONOTONIC);
     uint64_t next_ns;
-    check(henge_messenger_poll(backend->messenger, now_ns, &next_ns), "cannot poll a messenger");
+    (void)!henge_messenger_poll(backend->messenger, read_clock_ns(CLOCK_MONOTONIC), &next_ns);
     while (henge_messenger_next(backend->messenger, &event) == HENGE_OK) {
         const struct record *record = record_at(event.payload, event.payload_bytes);
         if (event.type == HENGE_REQUEST_RECEIVED && record != NULL) {
@@ -190,8 +194,19 @@ int backend_poll(struct backend *backend) {
             take_reply(backend, &event, record);
         }
         backend->has_finished |= event.type == HENGE_MESSENGER_FINISHED;
-        next_ns = now_ns; /* the next poll sends what has been queued */
     }
+    struct operation *unsent = backend->unsent;
+    backend->unsent = NULL;
+    for (struct operation *next; unsent != NULL; unsent = next) {
+        next = unsent->next;
+        finish_if_answered(backend, unsent);
+    }
+}
+
+int backend_flush(struct backend *backend) {
+    const uint64_t now_ns = read_clock_ns(CLOCK_MONOTONIC);
+    uint64_t next_ns;
+    check(henge_messenger_flush(backend->messenger, now_ns, &next_ns), "cannot send");
     const uint64_t wait_ms = next_ns > now_ns ? (next_ns - now_ns) / 1000000 + 1 : 0;
     return wait_ms < POLL_MS ? (int)wait_ms : POLL_MS;
 }
@@ -213,8 +228,8 @@ struct backend *backend_open(void) {
 
 void backend_close(struct backend *backend) {
     henge_messenger_finish(backend->messenger, TIMEOUT_MS);
-    for (int wait_ms = 0; !backend->has_finished; wait_ms = backend_poll(backend)) {
-        poll(&(struct pollfd){.fd = backend_fd(backend), .events = POLLIN}, 1, wait_ms);
+    for (; !backend->has_finished; backend_poll(backend)) {
+        poll(&(struct pollfd){backend_fd(backend), POLLIN, 0}, 1, backend_flush(backend));
     }
     henge_messenger_destroy(backend->messenger);
     henge_reader_destroy(backend->reader);

@@ -3,7 +3,7 @@
  *
  *     engine="client.c main.c protocol.c record.c table.c -D_GNU_SOURCE -pthread"
  *     cc -O2 $engine cluster.c $(pkg-config --cflags --libs henge-admin) -o cache
- *     cc -O2 $engine standalone.c -lxxhash -o cache */
+ *     cc -O2 $engine standalone.c -o cache */
 #include "backend.h"
 #include "client.h"
 #include "table.h"

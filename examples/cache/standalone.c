@@ -4,7 +4,6 @@
 
 #include <poll.h>
 #include <stdlib.h>
-#include <xxhash.h>
 
 void backend_start(void) {
 }
@@ -22,8 +21,13 @@ struct backend *backend_open(void) {
     return NULL;
 }
 
+/* FNV-1a, with its better half folded into the other. */
 uint64_t backend_hash(const struct record *record) {
-    return XXH3_64bits(record->bytes, record->key_size);
+    uint64_t hash = 0xcbf29ce484222325;
+    for (size_t i = 0; i < record->key_size; i++) {
+        hash = (hash ^ (uint8_t)record->bytes[i]) * 0x100000001b3;
+    }
+    return hash ^ hash << 23 ^ hash >> 32;
 }
 
 void backend_submit(struct backend *backend, uint64_t hash, struct record *request,
@@ -33,9 +37,13 @@ void backend_submit(struct backend *backend, uint64_t hash, struct record *reque
     free(request);
 }
 
-int backend_poll(struct backend *backend) {
+int backend_flush(struct backend *backend) {
     (void)backend;
     return 100;
+}
+
+void backend_poll(struct backend *backend) {
+    (void)backend;
 }
 
 int backend_fd(const struct backend *backend) {

@@ -15,7 +15,8 @@ enum { SHARD_BITS = 6, SHARDS = 1 << SHARD_BITS, FIRST_BUCKET_BITS = 4, SCANNED_
 struct entry {
     struct entry *next;
     uint64_t hash;
-    uint64_t stored_s; /* on the monotonic clock */
+    uint32_t stored_s; /* on the monotonic clock */
+    bool is_evicted;
     /* The record follows. */
 };
 
@@ -24,10 +25,11 @@ struct shard {
     struct entry **buckets;
     unsigned bucket_bits;
     size_t count;
-    size_t hand;      /* the next bucket to tidy */
-    uint64_t highest; /* of all versions that it has seen */
-    uint64_t evicted; /* the highest version that it has evicted */
-    char padding[64]; /* keeps the shards out of each other's cache lines */
+    size_t hand;        /* the next bucket to tidy */
+    uint64_t highest;   /* of all versions that it has seen */
+    uint32_t evicted_s; /* when the following last changed */
+    uint64_t evicted;   /* the highest version whose tombstone it has had to erase early */
+    char padding[64];   /* keeps the shards out of each other's cache lines */
 };
 
 struct table {
@@ -35,6 +37,10 @@ struct table {
     atomic_size_t bytes;
     size_t bytes_max;
 };
+
+static uint32_t monotonic_s(void) {
+    return (uint32_t)(read_clock_ns(CLOCK_MONOTONIC_COARSE) / 1000000000);
+}
 
 /* A member of a cluster has only some ranges of the hashes, so their high bits are not uniform. */
 static uint64_t position_of(uint64_t hash) {
@@ -105,19 +111,37 @@ struct table *table_create(size_t bytes_max) {
     return table;
 }
 
-/* Erases the next bucket's old tombstones and expired values, and evicts while memory is short. */
-static void tidy(struct table *table, struct shard *shard, uint64_t now_s) {
+/* Frees the value, but keeps the version. */
+static void leave_tombstone(struct table *table, struct entry **link) {
+    struct record *record = record_of(*link);
+    table->bytes -= bytes_of(record);
+    *record = (struct record){
+        .version = record->version, .key_size = record->key_size, .is_tombstone = true};
+    table->bytes += bytes_of(record);
+    *link = reallocate(*link, sizeof(struct entry) + record_size(record));
+    (*link)->is_evicted = true;
+}
+
+/* Erases the next bucket's old tombstones and expired values, and evicts while memory is short. An
+ * older copy of a recent record may still be in flight, so that is evicted in two rounds. */
+static void tidy(struct table *table, struct shard *shard, uint32_t now_s) {
     do {
         struct entry **link = &shard->buckets[shard->hand++ & ((1UL << shard->bucket_bits) - 1)];
         while (*link != NULL) {
             const struct record *record = record_of(*link);
-            if (now_s - (*link)->stored_s > TOMBSTONE_S && !record_has_value(record)) {
+            const bool is_short = table->bytes > table->bytes_max;
+            if (now_s - (*link)->stored_s > TOMBSTONE_S &&
+                (is_short || !record_has_value(record))) {
                 erase(table, shard, link);
-            } else if (table->bytes > table->bytes_max) {
+            } else if (is_short && (*link)->is_evicted) {
                 shard->evicted =
                     record->version > shard->evicted ? record->version : shard->evicted;
+                shard->evicted_s = now_s;
                 erase(table, shard, link);
             } else {
+                if (is_short) {
+                    leave_tombstone(table, link);
+                }
                 link = &(*link)->next;
             }
         }
@@ -127,7 +151,7 @@ static void tidy(struct table *table, struct shard *shard, uint64_t now_s) {
 /* Replaces the entry that `link` leads to, if there is one. */
 static void store(struct table *table, struct shard *shard, struct entry **link, uint64_t hash,
                   const struct record *record) {
-    const uint64_t now_s = read_clock_ns(CLOCK_MONOTONIC_COARSE) / 1000000000;
+    const uint32_t now_s = monotonic_s();
     if (*link != NULL) {
         erase(table, shard, link);
     }
@@ -163,11 +187,14 @@ struct record *table_execute(struct table *table, uint64_t hash, struct record *
     return result;
 }
 
-/* A missing key may have been evicted, in which case only a later version may bring it back. */
+/* A missing key may have lost its tombstone, in which case only a later version may add it. */
 void table_merge(struct table *table, uint64_t hash, const struct record *record, bool may_add) {
     struct shard *shard = lock_shard(table, position_of(hash));
     struct entry **link = find(shard, hash, record);
     shard->highest = record->version > shard->highest ? record->version : shard->highest;
+    if (shard->evicted != 0 && monotonic_s() - shard->evicted_s > TOMBSTONE_S) {
+        shard->evicted = 0;
+    }
     if (*link != NULL ? record_is_newer(record, record_of(*link))
                       : may_add && record->version > shard->evicted) {
         store(table, shard, link, hash, record);

@@ -41,7 +41,7 @@ class Cache(Process):
             return f"{self.name}: {error}"
 
     def ask(self, commands: bytes) -> bytes:
-        """Returns all replies. The commands must fit in the sockets' buffers, or else the replies."""
+        """Returns all replies. Either those or the commands must fit in the sockets' buffers."""
         with socket.create_connection(self.address, PATIENCE_S) as connection:
             connection.sendall(commands)
             connection.shutdown(socket.SHUT_WR)

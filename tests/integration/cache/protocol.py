@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from tests.harness.caches import Cache, start_cluster  # noqa: E402
+from tests.harness.caches import Cache, settle, start_cluster  # noqa: E402
 from tests.harness.namespaces import enter_namespaces  # noqa: E402
 from tests.harness.process import logs_on_failure  # noqa: E402
 
@@ -59,8 +59,42 @@ def test_eviction():
     member.start()
     commands = b"".join(store(b"key%d" % number, 1000 * b"v") for number in range(3000))
     assert member.ask(commands) == 3000 * b"STORED\r\n"
-    assert 500 < member.records() < 1100
+    reads = b"".join(b"get key%d\r\n" % number for number in range(3000))
+    assert 300 < member.ask(reads).count(b"VALUE") < 1100 and member.records() < 3000
     member.stop(signal.SIGTERM)
+
+
+def test_a_joiner_that_evicts_still_copies_older_keys():
+    """It has evicted some recent writes before its first page arrives."""
+    first, joiner = Cache(PROGRAM), Cache(PROGRAM, CACHE_MEMORY_MB=1)
+    first.start()
+    first.ask(b"".join(store(b"key%d" % number, 1000 * b"v") for number in range(1100)))
+    joiner.config.write_text("transfers.mb_per_s = paused\n")
+    joiner.start(first)
+    first.command("wait", "--alive", 2)
+    first.ask(b"".join(store(b"new%d" % number, 10000 * b"v") for number in range(120)))
+    joiner.config.write_text("")
+    joiner.command("reload")
+    settle([first, joiner])
+    reads = b"".join(b"get key%d\r\n" % number for number in range(1100))
+    assert joiner.ask(reads).count(b"VALUE") > 200
+    for member in first, joiner:
+        member.stop(signal.SIGTERM)
+
+
+def test_large_replies_while_keys_move(members):
+    """A read of a moving key is answered late, so its reply can find the queue full."""
+    source, value = members[0], MEGABYTE * b"x"
+    source.config.write_text("transfers.mb_per_s = paused\n")
+    source.command("reload")
+    before, number = source.records(), 0
+    while source.records() == before:
+        number += 1
+        members[1].ask(store(b"large%d" % number, value))
+    source.command("drain")
+    key = b"large%d" % number
+    assert members[1].ask(b"get" + 120 * (b" " + key) + b"\r\n").count(b"VALUE") == 120
+    source.command("activate")
 
 
 def test_refusals():
@@ -79,9 +113,11 @@ enter_namespaces()
 with logs_on_failure():
     test_refusals()
     test_eviction()
+    test_a_joiner_that_evicts_still_copies_older_keys()
     cluster = start_cluster(PROGRAM, 3, CACHE_COPIES=1)
     for each in cluster:
         test_replies(each)
         test_order(each)
+    test_large_replies_while_keys_move(cluster)
     for each in cluster:
         each.stop(signal.SIGTERM)
