@@ -40,13 +40,13 @@ struct locator {
                   size_t replicas, struct henge_endpoint *endpoints_out);
 };
 
-/* The same for henge_view_locate_all and its batch form, with three replicas and no pending owners.
- * Both are NULL if the view allows no fast path. */
+/* The same for henge_view_locate_all and its batch form, where `replicas` is in 1..table_owners.
+ * Those of the kernels find no pending owners. */
 struct owners_locator {
-    enum henge_status (*one)(const struct endpoint_lookup *lookup, uint64_t hash,
+    enum henge_status (*one)(const struct endpoint_lookup *lookup, uint64_t hash, size_t replicas,
                              struct henge_owners *owners_out);
     void (*group)(const struct endpoint_lookup *lookup, const uint64_t *hashes, size_t count,
-                  struct henge_owners *owners_out);
+                  size_t replicas, struct henge_owners *owners_out);
 };
 
 struct endpoint_lookup {
@@ -65,7 +65,8 @@ struct endpoint_lookup {
                                 uint32_t zone);
     struct owners_locator all;
     uint32_t repeat_flags[3]; /* by rank: HENGE_OWNER_ZONE_REPEAT, or 0 */
-    /* The general case of `all`. */
+    uint32_t table_owners;    /* the most that `all` can find; 0 if the view allows no fast path */
+    /* The general case of `all`. It finds no pending owners either. */
     enum henge_status (*search_all)(const struct endpoint_lookup *lookup, uint64_t hash,
                                     size_t replicas, struct henge_owners *owners_out);
     /* See key_hashes.h. */

@@ -136,13 +136,6 @@ static inline uint32_t put_endpoints(const struct endpoint_lookup *lookup, const
     return retries;
 }
 
-__attribute__((always_inline)) static inline void
-prefetch_retries(const struct henge_ring *ring, const uint64_t *hashes, uint32_t retries) {
-    for (; retries != 0; retries &= retries - 1) {
-        ring_route_prefetch(ring, &hashes[__builtin_ctz(retries)], 1);
-    }
-}
-
 /* --- The first usable owner --- */
 
 __attribute__((noinline)) static void retry_firsts(const struct endpoint_lookup *lookup,
@@ -151,7 +144,7 @@ __attribute__((noinline)) static void retry_firsts(const struct endpoint_lookup 
                                                    struct henge_endpoint *endpoints_out) {
     const struct henge_ring *ring = lookup->ring;
     if ((retries & (retries - 1)) != 0) { /* a single one has nothing to overlap with */
-        prefetch_retries(ring, hashes, retries);
+        ring_route_prefetch_some(ring, hashes, retries);
     }
     for (; retries != 0; retries &= retries - 1) {
         const int i = __builtin_ctz(retries);
@@ -188,15 +181,15 @@ static void locate_first_group(const struct endpoint_lookup *lookup, const uint6
     }
 }
 
-/* --- All three owners --- */
+/* --- All owners, up to three --- */
 
 typedef bool owners_finder(const struct henge_ring *ring, uint64_t hash,
                            struct three_owners *owners_out);
 
 /* The first owner becomes SLOT_SEARCH_POINTS if the table does not decide. */
 __attribute__((always_inline)) static inline void
-find_threes(owners_finder *find, const struct henge_ring *ring, const uint64_t *hashes,
-            size_t count, struct three_owners *restrict owners_out) {
+find_in_tokens(owners_finder *find, const struct henge_ring *ring, const uint64_t *hashes,
+               size_t count, struct three_owners *restrict owners_out) {
     const struct henge_ring copy = *ring; /* stays in registers */
     UNROLLED for (size_t i = 0; i < count; i++) {
         struct three_owners found;
@@ -207,10 +200,23 @@ find_threes(owners_finder *find, const struct henge_ring *ring, const uint64_t *
     }
 }
 
+static inline void find_in_partitions(const struct henge_ring *ring, const uint64_t *hashes,
+                                      size_t count, size_t replicas,
+                                      struct three_owners *restrict owners_out) {
+    const struct henge_ring copy = *ring;
+    const size_t second = replicas > 1, third = replicas - 1; /* a row may have no more owners */
+    UNROLLED for (size_t i = 0; i < count; i++) {
+        const size_t partition = hashes[i] >> copy.partition_shift;
+        owners_out[i].first = owner_at(&copy, partition, 0);
+        *(volatile uint32_t *)&owners_out[i].second = owner_at(&copy, partition, second);
+        owners_out[i].third = owner_at(&copy, partition, third);
+    }
+}
+
 /* As put_endpoints. */
-static inline uint32_t put_threes(const struct endpoint_lookup *lookup,
-                                  const struct three_owners *found, size_t count,
-                                  struct henge_owners *restrict owners_out) {
+__attribute__((always_inline)) static inline uint32_t
+put_all(const struct endpoint_lookup *lookup, const struct three_owners *found, size_t count,
+        uint32_t replicas, struct henge_owners *restrict owners_out) {
     const struct endpoint_lookup copy = {
         .entries = lookup->entries,
         .up_by_slot = lookup->up_by_slot,
@@ -218,7 +224,8 @@ static inline uint32_t put_threes(const struct endpoint_lookup *lookup,
     uint32_t retries = 0;
     for (size_t i = 0; i < count; i++) {
         if (__builtin_expect(found[i].first == SLOT_SEARCH_POINTS, 0) ||
-            __builtin_expect(!put_owners(&copy, found[i], endpoint_copy, &owners_out[i]), 0)) {
+            __builtin_expect(!put_owners(&copy, found[i], replicas, endpoint_copy, &owners_out[i]),
+                             0)) {
             retries |= 1u << i;
         }
     }
@@ -227,21 +234,23 @@ static inline uint32_t put_threes(const struct endpoint_lookup *lookup,
 
 /* The search cannot fail, because the ring is not empty. */
 static void locate_all_group(const struct endpoint_lookup *lookup, const uint64_t *hashes,
-                             size_t count, struct henge_owners *owners_out) {
+                             size_t count, size_t replicas, struct henge_owners *owners_out) {
     const struct henge_ring *ring = lookup->ring;
     struct three_owners found[GROUP_HASHES];
     ring_route_prefetch(ring, hashes, count);
     if (ring->partitions != 0) {
-        find_threes(partitioned_find_owners, ring, hashes, count, found);
+        find_in_partitions(ring, hashes, count, replicas, found);
     } else if (ring_is_narrow(ring)) {
-        find_threes(narrow_find_owners, ring, hashes, count, found);
+        find_in_tokens(narrow_find_owners, ring, hashes, count, found);
     } else {
-        find_threes(find_owners, ring, hashes, count, found);
+        find_in_tokens(find_owners, ring, hashes, count, found);
     }
-    uint32_t retries = put_threes(lookup, found, count, owners_out);
+    uint32_t retries = replicas == 3   ? put_all(lookup, found, count, 3, owners_out)
+                       : replicas == 2 ? put_all(lookup, found, count, 2, owners_out)
+                                       : put_all(lookup, found, count, 1, owners_out);
     for (; retries != 0; retries &= retries - 1) {
         const int i = __builtin_ctz(retries);
-        (void)lookup->search_all(lookup, hashes[i], TABLE_OWNERS, &owners_out[i]);
+        (void)lookup->search_all(lookup, hashes[i], replicas, &owners_out[i]);
     }
 }
 

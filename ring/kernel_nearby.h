@@ -66,7 +66,7 @@ static void locate_group_by_table(const struct endpoint_lookup *lookup, const ui
     uint32_t slots[GROUP_HASHES];
     firsts_in_cells(table->cells, table->cells_count, hashes, count, slots);
     uint32_t retries = put_endpoints(lookup, slots, count, endpoints_out);
-    prefetch_retries(lookup->ring, hashes, retries);
+    ring_route_prefetch_some(lookup->ring, hashes, retries);
     for (; retries != 0; retries &= retries - 1) {
         const int i = __builtin_ctz(retries);
         struct henge_endpoint *endpoint = &endpoints_out[i];

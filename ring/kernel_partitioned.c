@@ -5,8 +5,9 @@ static uint32_t owner(const struct henge_ring *ring, uint64_t hash) {
     return owner_at(ring, hash >> ring->partition_shift, 0);
 }
 
-static enum henge_status route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
-                               struct henge_route *route_out) {
+__attribute__((noinline)) static enum henge_status walk_route(const struct henge_ring *ring,
+                                                              uint64_t hash, uint32_t count,
+                                                              struct henge_route *route_out) {
     uint16_t slots[HENGE_ROUTE_OWNERS_MAX], zones[HENGE_ROUTE_OWNERS_MAX];
     const uint32_t found = (uint32_t)partitioned_walk(ring, hash, count, slots);
     uint32_t zones_count = 0;
@@ -22,15 +23,21 @@ static enum henge_status route(const struct henge_ring *ring, uint64_t hash, uin
     return ring_route_end(route_out, states);
 }
 
-static enum henge_status route_three(const struct henge_ring *ring, uint64_t hash,
-                                     struct henge_route *route_out) {
-    if (__builtin_expect(!ring->has_spread_partitions, 0)) {
-        return route(ring, hash, TABLE_OWNERS, route_out);
+__attribute__((always_inline)) static inline enum henge_status
+route(const struct henge_ring *ring, uint64_t hash, uint32_t count, struct henge_route *route_out) {
+    if (__builtin_expect(count > ring->spread_owners, 0)) {
+        return walk_route(ring, hash, count, route_out);
     }
     const size_t partition = hash >> ring->partition_shift;
-    const struct first_owners owners = {
-        {owner_at(ring, partition, 0), owner_at(ring, partition, 1), owner_at(ring, partition, 2)}};
-    return ring_put_route(ring, hash, TABLE_OWNERS, owners, route_out);
+    const struct first_owners owners = {{owner_at(ring, partition, 0),
+                                         owner_at(ring, partition, count > 1),
+                                         owner_at(ring, partition, count - 1)}};
+    return ring_put_route(ring, hash, count, owners, route_out);
+}
+
+static enum henge_status route_three(const struct henge_ring *ring, uint64_t hash,
+                                     struct henge_route *route_out) {
+    return route(ring, hash, TABLE_OWNERS, route_out);
 }
 
 static void owner_many(const struct henge_ring *ring, const uint64_t *hashes, size_t count,
@@ -49,9 +56,13 @@ static inline uint32_t second_owner(const struct henge_ring *ring, uint64_t hash
     return owner_at(ring, hash >> ring->partition_shift, 1);
 }
 
+/* The partitions have at least three owners. */
 static inline bool find_owners(const struct henge_ring *ring, uint64_t hash,
                                struct three_owners *owners_out) {
-    return partitioned_find_owners(ring, hash, owners_out);
+    const size_t partition = hash >> ring->partition_shift;
+    *owners_out = (struct three_owners){owner_at(ring, partition, 0), owner_at(ring, partition, 1),
+                                        owner_at(ring, partition, 2)};
+    return true;
 }
 
 __attribute__((always_inline)) static inline void prefetch_owner(const struct henge_ring *ring,

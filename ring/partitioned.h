@@ -8,15 +8,6 @@ static inline uint16_t owner_at(const struct henge_ring *ring, size_t partition,
     return ring->partition_owners[rank * ring->partitions + partition];
 }
 
-/* Returns true, because the table always decides. The partitions have at least three owners. */
-static inline bool partitioned_find_owners(const struct henge_ring *ring, uint64_t hash,
-                                           struct three_owners *owners_out) {
-    const size_t partition = hash >> ring->partition_shift;
-    *owners_out = (struct three_owners){owner_at(ring, partition, 0), owner_at(ring, partition, 1),
-                                        owner_at(ring, partition, 2)};
-    return true;
-}
-
 /* Advances *hash to the first partition that lists the slot, unless its own does. Returns false if
  * there is none. With tokens it skips nothing, so the caller still has to look up the owners.
  *

@@ -40,23 +40,25 @@ struct henge_ring *partitioned_allocate(struct memory *memory, const struct ring
     return ring;
 }
 
-/* True if ring_put_route describes the zones of these three owners correctly. */
-static bool is_spread(const struct henge_ring *ring, const uint16_t *row) {
-    const uint16_t *zones = ring->zone_of_slot;
-    return (ring->zones_count < 2 || zones[row[0]] != zones[row[1]]) &&
-           (ring->zones_count < 3 ||
-            (zones[row[2]] != zones[row[0]] && zones[row[2]] != zones[row[1]]));
+/* Returns for how many of a row's first `count` owners ring_put_route has the right zones. */
+static uint8_t spread_of(const struct henge_ring *ring, const uint16_t *row, uint8_t count) {
+    uint8_t rank = 1;
+    while (rank < count &&
+           (rank >= ring->zones_count || ring_count_in_zone(ring, row, rank, row[rank]) == 0)) {
+        rank++;
+    }
+    return rank;
 }
 
 void partitioned_fill(struct henge_ring *ring, const struct ring_partitions *table) {
     uint64_t *point = ring->points;
-    ring->has_spread_partitions = table->width >= TABLE_OWNERS;
+    ring->spread_owners = table->width < TABLE_OWNERS ? (uint8_t)table->width : TABLE_OWNERS;
     for (size_t partition = 0; partition < table->count; partition++) {
         const uint16_t *row = table->slots + partition * table->width;
         for (size_t rank = 0; rank < table->width; rank++) {
             ring->partition_owners[rank * table->count + partition] = row[rank];
         }
-        ring->has_spread_partitions = ring->has_spread_partitions && is_spread(ring, row);
+        ring->spread_owners = spread_of(ring, row, ring->spread_owners);
         if (ring_is_narrow(ring)) {
             ring->parts[partition] = (struct henge_inline_part){PART_WHOLE, (uint8_t)row[0]};
         }

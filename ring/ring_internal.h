@@ -112,6 +112,7 @@ struct three_owners {
 };
 
 struct primary_lookup;
+struct ring_moves;
 
 /* The lookup functions for one instruction set, or for narrow rings. All kernels give the same
  * results, and kernel.c selects one. */
@@ -141,7 +142,7 @@ struct ring_kernel {
                                      size_t replicas, struct henge_endpoint *endpoint_out);
     /* See kernel_nearby.h. Unset in the kernels of narrow and partitioned rings. */
     struct locator nearby_by_table;
-    /* See kernel_locate_all.h. It requires has_three_owners. */
+    /* See kernel_locate_all.h. */
     struct owners_locator all;
     /* See key_hashes.h. The kernels of narrow and partitioned rings lack this, `first.group` and
      * `all.group`, because those of the instruction sets serve any ring (kernel_batch.h). */
@@ -172,18 +173,19 @@ struct henge_ring {
     uint32_t zones_count;              /* distinct zones among them */
     uint64_t fingerprint;
     uint64_t version;
+    struct ring_moves *moves; /* only in the next ring of a view, and may be NULL: see moves.h */
     size_t block_bytes;
-    char *names;                /* by slot, NUL-padded to name_bytes; empty if there is no owner */
-    uint64_t *hashes;           /* by slot: its member's owner_hash, or 0 if there is no owner */
-    uint32_t slots_count;       /* highest slot + 1 */
-    uint32_t slots_capacity;    /* spare slots let change.c add members in place */
-    uint32_t points_capacity;   /* and so do spare points */
-    uint16_t name_bytes;        /* the longest name, rounded up; at most HENGE_NAME_BYTES */
-    bool is_compact;            /* see struct ring_parameters */
-    bool has_spread_partitions; /* each has TABLE_OWNERS owners in as many zones as possible */
-    uint32_t partition_width;   /* owners per partition */
-    bool has_even_zones;        /* see struct ring_parameters */
-    struct zone_rounds rounds;  /* only with has_even_zones */
+    char *names;               /* by slot, NUL-padded to name_bytes; empty if there is no owner */
+    uint64_t *hashes;          /* by slot: its member's owner_hash, or 0 if there is no owner */
+    uint32_t slots_count;      /* highest slot + 1 */
+    uint32_t slots_capacity;   /* spare slots let change.c add members in place */
+    uint32_t points_capacity;  /* and so do spare points */
+    uint16_t name_bytes;       /* the longest name, rounded up; at most HENGE_NAME_BYTES */
+    bool is_compact;           /* see struct ring_parameters */
+    uint8_t spread_owners;     /* up to TABLE_OWNERS, which in each partition span the most zones */
+    uint32_t partition_width;  /* owners per partition */
+    bool has_even_zones;       /* see struct ring_parameters */
+    struct zone_rounds rounds; /* only with has_even_zones */
     struct henge_allocator own_allocator; /* all zero unless the application owns the ring */
 };
 

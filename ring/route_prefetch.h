@@ -22,4 +22,12 @@ ring_route_prefetch(const struct henge_ring *ring, const uint64_t *hashes, size_
     }
 }
 
+/* The same for the hashes whose bits are set in `chosen`. */
+__attribute__((always_inline)) static inline void
+ring_route_prefetch_some(const struct henge_ring *ring, const uint64_t *hashes, uint32_t chosen) {
+    for (; chosen != 0; chosen &= chosen - 1) {
+        ring_route_prefetch(ring, &hashes[__builtin_ctz(chosen)], 1);
+    }
+}
+
 #endif

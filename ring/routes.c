@@ -2,8 +2,8 @@
  *
  * They take the first owners from the cells, and walk the ring (replicas.c) only for the rest. A
  * walk alone would take a thousand steps to reach a zone with one member in a thousand. */
-#include "ring/ring_internal.h"
 #include "base/min_max.h"
+#include "ring/moves.h"
 
 /* With fewer than three zones, only the first owner in each is valid. */
 static struct first_owners first_owners_of(const struct henge_ring *ring, uint64_t hash) {
@@ -79,10 +79,23 @@ bool henge_route_has(const struct henge_route *route, uint32_t slot) {
     return has;
 }
 
-void ring_route_pending(const struct henge_ring *next, size_t count, struct henge_route *route) {
+static bool have_same_owners(const struct henge_route *one, const struct henge_route *other) {
+    bool are_same = one->owners_count == other->owners_count;
+    for (uint32_t i = 0; are_same && i < one->owners_count; i++) {
+        are_same = one->owners[i].slot == other->owners[i].slot;
+    }
+    return are_same;
+}
+
+/* Not inlined, to keep the second route off the stack of a hash that does not move. */
+__attribute__((noinline)) static void add_pending(const struct henge_ring *next, size_t count,
+                                                  struct henge_route *route) {
     struct henge_route later;
     if (henge_ring_owners(next, route->hash, count, &later) != HENGE_OK) {
         later.owners_count = later.pending_count = 0; /* all members are draining */
+    }
+    if (have_same_owners(route, &later)) {
+        return;
     }
     uint16_t leaving[HENGE_ROUTE_OWNERS_MAX];
     uint32_t leaving_count = 0;
@@ -101,5 +114,11 @@ void ring_route_pending(const struct henge_ring *next, size_t count, struct heng
                 .flags = owner->flags,
                 .replaces = number < leaving_count ? leaving[number] : (uint16_t)HENGE_NO_SLOT};
         }
+    }
+}
+
+void ring_route_pending(const struct henge_ring *next, size_t count, struct henge_route *route) {
+    if (__builtin_expect(ring_may_move(next, route->hash, count), 0)) {
+        add_pending(next, count, route);
     }
 }

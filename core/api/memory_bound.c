@@ -92,9 +92,9 @@ static uint64_t rings_bytes(const struct henge_config *config) {
     const uint64_t points = config->ring_points_max;
     const uint64_t point_bytes =
         config->ring_compact != 0 ? VIEW_COMPACT_POINT_BYTES : VIEW_POINT_BYTES;
-    /* Rings of up to 16384 points have twice the cells. */
+    /* Rings of up to 16384 points have twice the cells. Every other ring has a map of moves. */
     const uint64_t ring =
-        4 * KIB + (points + min_of(points, 16384)) * point_bytes + slots * SLOT_BYTES;
+        9 * KIB + (points + min_of(points, 16384)) * point_bytes + slots * SLOT_BYTES;
     const uint64_t rings = holders * 2 * (1 + roles_count(config->ring_roles)) + 1;
     const uint64_t own_points =
         config->ring_token_choices != 1 ? (uint64_t)config->vnodes * RECORD_WEIGHT_MAX : 0;

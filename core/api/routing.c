@@ -2,7 +2,7 @@
  * core/node/views/view_locate.h selects. */
 #include "henge/routing.h"
 #include "core/node/views/view_locate.h"
-#include "ring/route_prefetch.h"
+#include "ring/moves.h"
 
 /* Aligned, so that no vector of hashes straddles two cache lines. */
 struct group_hashes {
@@ -89,22 +89,25 @@ enum henge_status henge_view_locate_keys(const struct henge_view *view,
     return HENGE_OK;
 }
 
-/* Always inlined, like ring_route_prefetch. */
-__attribute__((always_inline)) static inline void
-prefetch_routes(const struct henge_view *view, const uint64_t *hashes, size_t count) {
-    ring_route_prefetch(view->ring->ring, hashes, count);
-    if (view->ring_next->ring != view->ring->ring) {
-        ring_route_prefetch(view->ring_next->ring, hashes, count);
-    }
+/* Returns a bit for each hash of a group that may have pending owners. */
+static inline uint32_t find_moving(const struct henge_view *view, const uint64_t *hashes,
+                                   size_t count, size_t replicas) {
+    const struct henge_ring *next = view->ring_next->ring;
+    return next != view->endpoints.ring ? ring_find_moving(next, hashes, count, replicas) : 0;
 }
 
 static enum henge_status route_group(const struct henge_view *view, const uint64_t *hashes,
                                      size_t count, size_t replicas,
                                      struct henge_route *routes_out) {
-    prefetch_routes(view, hashes, count);
+    const struct henge_ring *ring = view->ring->ring;
+    ring_route_prefetch(ring, hashes, count);
+    uint32_t moving = find_moving(view, hashes, count, replicas);
     enum henge_status status = HENGE_OK;
     for (size_t i = 0; i < count && status == HENGE_OK; i++) {
-        status = henge_view_route(view, hashes[i], replicas, &routes_out[i]);
+        status = henge_ring_owners(ring, hashes[i], replicas, &routes_out[i]);
+    }
+    for (; moving != 0 && status == HENGE_OK; moving &= moving - 1) {
+        ring_route_pending(view->ring_next->ring, replicas, &routes_out[__builtin_ctz(moving)]);
     }
     return status;
 }
@@ -122,25 +125,30 @@ enum henge_status henge_view_route_many(const struct henge_view *view, const uin
 enum henge_status henge_view_locate_all(const struct henge_view *view, uint64_t hash,
                                         size_t replicas, struct henge_owners *owners_out) {
     const struct endpoint_lookup *lookup = &view->endpoints;
-    if (__builtin_expect(replicas == TABLE_OWNERS, 1) &&
-        __builtin_expect(lookup->all.one != NULL, 1)) {
-        return lookup->all.one(lookup, hash, owners_out);
+    if (__builtin_expect(replicas - 1 < lookup->table_owners, 1)) { /* 0 wraps around */
+        return lookup->all.one(lookup, hash, replicas, owners_out);
     }
-    return lookup->search_all(lookup, hash, replicas, owners_out);
+    return view_search_all(view, hash, replicas, owners_out);
 }
 
+/* `replicas` is valid. */
 static enum henge_status locate_all_group(const struct henge_view *view, const uint64_t *hashes,
                                           size_t count, size_t replicas,
                                           struct henge_owners *owners_out) {
     const struct endpoint_lookup *lookup = &view->endpoints;
-    if (replicas == TABLE_OWNERS && lookup->all.group != NULL) {
-        lookup->all.group(lookup, hashes, count, owners_out);
-        return HENGE_OK;
-    }
-    prefetch_routes(view, hashes, count);
+    uint32_t moving = find_moving(view, hashes, count, replicas);
     enum henge_status status = HENGE_OK;
-    for (size_t i = 0; i < count && status == HENGE_OK; i++) {
-        status = lookup->search_all(lookup, hashes[i], replicas, &owners_out[i]);
+    if (replicas <= lookup->table_owners) {
+        lookup->all.group(lookup, hashes, count, replicas, owners_out);
+    } else {
+        ring_route_prefetch(lookup->ring, hashes, count);
+        for (size_t i = 0; i < count && status == HENGE_OK; i++) {
+            status = lookup->search_all(lookup, hashes[i], replicas, &owners_out[i]);
+        }
+    }
+    for (; moving != 0 && status == HENGE_OK; moving &= moving - 1) {
+        const int i = __builtin_ctz(moving);
+        view_add_pending(view, hashes[i], replicas, &owners_out[i]);
     }
     return status;
 }

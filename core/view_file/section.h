@@ -24,6 +24,7 @@ struct view_section {
     /* A ring. */
     struct henge_ring *ring;
     struct shared_nearby_table *nearby_tables; /* held by the views of this ring */
+    struct ring_moves *moves;                  /* held by the views whose next ring this is */
     char role[HENGE_LABEL_BYTES];
 };
 

@@ -2,7 +2,7 @@
 #include "core/view_file/snapshot.h"
 #include "core/node/views/view_endpoints.h"
 #include "core/node/views/view_nearby.h"
-#include "ring/ring_internal.h"
+#include "ring/moves.h"
 
 /* A ring may be at another index by now, because the next ring becomes the current one. */
 static struct view_section *share_section(const struct view_snapshot *before, size_t index,
@@ -88,7 +88,7 @@ static struct role_rings pair_at(struct view_snapshot *snapshot, size_t current)
 static bool add_rings(struct memory *memory, struct view_snapshot *snapshot,
                       const struct view_snapshot *before) {
     for (size_t i = 0; i < VIEW_FILE_RINGS; i++) {
-        const struct view_section *section = snapshot->sections[SECTION_RINGS + i];
+        struct view_section *section = snapshot->sections[SECTION_RINGS + i];
         if (section == NULL) {
             continue;
         }
@@ -100,6 +100,10 @@ static bool add_rings(struct memory *memory, struct view_snapshot *snapshot,
         snapshot->rings[i].ring = ring_share(memory, section->ring, &parameters);
         if (snapshot->rings[i].ring == NULL) {
             return false;
+        }
+        if (i % 2 == HENGE_RING_NEXT && snapshot->rings[i - 1].ring != NULL) {
+            ring_moves_attach(memory, &section->moves, snapshot->rings[i - 1].ring,
+                              snapshot->rings[i].ring);
         }
     }
     struct henge_view *view = snapshot->view;
@@ -244,6 +248,10 @@ void view_snapshot_destroy(struct record_pool *pool, struct view_snapshot *snaps
                               snapshot->view);
     }
     for (size_t i = 0; i < VIEW_FILE_RINGS; i++) {
+        if (snapshot->rings[i].ring != NULL) {
+            ring_moves_detach(memory, &snapshot->sections[SECTION_RINGS + i]->moves,
+                              snapshot->rings[i].ring);
+        }
         ring_destroy(memory, snapshot->rings[i].ring);
     }
     for (size_t i = 0; i < VIEW_FILE_SECTIONS; i++) {

@@ -25,6 +25,7 @@ struct ring_table {
     uint64_t slots_sum;           /* of the slot of each member, which is not in the fingerprint */
     uint64_t members_fingerprint; /* of the last node to take it */
     struct shared_nearby_table *nearby_tables; /* held by the views of this ring */
+    struct ring_moves *moves;                  /* held by the nodes whose next ring this is */
     uint32_t references;
     struct ring_table *next;
 };

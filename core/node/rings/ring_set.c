@@ -202,9 +202,15 @@ static bool rebuild_next(struct ring_set *set, const struct ring_source *source,
         }
         return true;
     }
-    const bool is_up_to_date =
-        is_made_of(*next, source, &then) && henge_ring_version((*next)->ring) == version;
-    return is_up_to_date || build(set, source, &then, version, next);
+    /* Each current ring has its own version, so a next ring never outlasts it. */
+    if (is_made_of(*next, source, &then) && henge_ring_version((*next)->ring) == version) {
+        return true;
+    }
+    if (!build(set, source, &then, version, next)) {
+        return false;
+    }
+    shared_ring_follow(*next, current);
+    return true;
 }
 
 static bool rebuild_role(struct ring_set *set, const struct ring_source *source,

@@ -2,6 +2,7 @@
 #include "core/node/rings/shared_ring.h"
 #include "base/assert.h"
 #include "core/node/rings/installed_members.h"
+#include "ring/moves.h"
 
 struct shared_ring *shared_ring_create(struct memory *memory, struct ring_cache *cache,
                                        struct ring_table *table,
@@ -26,12 +27,17 @@ struct shared_ring *shared_ring_create(struct memory *memory, struct ring_cache 
     return NULL;
 }
 
+void shared_ring_follow(struct shared_ring *next, const struct shared_ring *current) {
+    ring_moves_attach(next->cache->memory, &next->table->moves, current->ring, next->ring);
+}
+
 void shared_ring_release(struct shared_ring *ring) {
     if (ring == NULL) {
         return;
     }
     ASSERT(ring->references > 0);
     if (--ring->references == 0) {
+        ring_moves_detach(ring->cache->memory, &ring->table->moves, ring->ring);
         ring_destroy(ring->memory, ring->ring);
         ring_cache_release(ring->cache, ring->table);
         installed_members_release(ring->cache, ring->installed);

@@ -33,6 +33,8 @@ struct shared_ring *shared_ring_create(struct memory *memory, struct ring_cache 
                                        struct ring_table *table,
                                        const struct ring_parameters *parameters,
                                        struct installed_members *installed);
+/* Makes a new ring the successor of `current`, and of no other ring. See ring/moves.h. */
+void shared_ring_follow(struct shared_ring *next, const struct shared_ring *current);
 
 static inline struct shared_ring *shared_ring_retain(struct shared_ring *ring) {
     ring->references++;

@@ -1,7 +1,8 @@
 /* core/node/views/view_locate.c - see view_locate.h. */
 #include "core/node/views/view_locate.h"
+#include "base/min_max.h"
+#include "ring/moves.h"
 #include "ring/owner_choice.h"
-#include "ring/ring_internal.h"
 
 static const struct henge_view *view_of(const struct endpoint_lookup *lookup) {
     return (const void *)((const char *)lookup - offsetof(struct henge_view, endpoints));
@@ -84,21 +85,67 @@ static enum henge_status search_all(const struct endpoint_lookup *lookup, uint64
     if (status != HENGE_OK) {
         return status;
     }
-    if (view->ring_next->ring != lookup->ring) {
-        ring_route_pending(view->ring_next->ring, replicas, &route);
-    }
     owners_out->owners_count = route.owners_count;
-    owners_out->pending_count = route.pending_count;
+    owners_out->pending_count = 0;
     for (uint32_t i = 0; i < route.owners_count; i++) {
         put_owner(view, route.owners[i].slot, route.owners[i].flags, &owners_out->owners[i]);
     }
-    struct henge_owner *pending = &owners_out->owners[route.owners_count];
+    return HENGE_OK;
+}
+
+/* --- Pending owners --- */
+
+void view_add_pending(const struct henge_view *view, uint64_t hash, size_t replicas,
+                      struct henge_owners *owners) {
+    struct henge_route route; /* an initializer would clear all of it */
+    route.hash = hash;
+    route.owners_count = owners->owners_count;
+    route.pending_count = 0;
+    for (uint32_t i = 0; i < route.owners_count; i++) {
+        route.owners[i] = (struct henge_route_owner){(uint16_t)owners->owners[i].endpoint.slot, 0};
+    }
+    ring_route_pending(view->ring_next->ring, replicas, &route);
+    for (uint32_t i = 0; i < route.owners_count; i++) {
+        owners->owners[i].flags |= route.owners[i].flags;
+    }
+    owners->pending_count = route.pending_count;
+    struct henge_owner *pending = &owners->owners[route.owners_count];
     for (uint32_t i = 0; i < route.pending_count; i++) {
         put_owner(view, route.pending[i].slot, route.pending[i].flags, &pending[i]);
         pending[i].replaces = route.pending[i].replaces;
     }
+}
+
+enum henge_status view_search_all(const struct henge_view *view, uint64_t hash, size_t replicas,
+                                  struct henge_owners *owners_out) {
+    const struct henge_ring *next = view->ring_next->ring;
+    const enum henge_status status = search_all(&view->endpoints, hash, replicas, owners_out);
+    if (status == HENGE_OK && next != view->endpoints.ring && ring_may_move(next, hash, replicas)) {
+        view_add_pending(view, hash, replicas, owners_out);
+    }
+    return status;
+}
+
+/* The ring is not empty, so the lookup cannot fail. */
+__attribute__((noinline)) static enum henge_status
+locate_all_and_pending(const struct endpoint_lookup *lookup, uint64_t hash, size_t replicas,
+                       struct henge_owners *owners_out) {
+    ring_route_prefetch(view_of(lookup)->ring_next->ring, &hash, 1);
+    (void)lookup->ring->kernel->all.one(lookup, hash, replicas, owners_out);
+    view_add_pending(view_of(lookup), hash, replicas, owners_out);
     return HENGE_OK;
 }
+
+/* The fast path while a member joins or drains. */
+static enum henge_status locate_all_in_change(const struct endpoint_lookup *lookup, uint64_t hash,
+                                              size_t replicas, struct henge_owners *owners_out) {
+    const struct henge_ring *next = view_of(lookup)->ring_next->ring;
+    return __builtin_expect(ring_may_move(next, hash, TABLE_OWNERS), 0)
+               ? locate_all_and_pending(lookup, hash, replicas, owners_out)
+               : lookup->ring->kernel->all.one(lookup, hash, replicas, owners_out);
+}
+
+/* --- Selecting the fast paths --- */
 
 /* A compact ring is meant to save memory, and partitions are a direct table already. */
 bool view_can_use_nearby_table(const struct endpoint_lookup *lookup) {
@@ -135,16 +182,23 @@ static struct locator nearby_locator(const struct endpoint_lookup *lookup) {
                : (struct locator){.one = search_nearby};
 }
 
-/* The fast path knows no pending owners, and derives HENGE_OWNER_ZONE_REPEAT from the number of
- * zones. */
-static struct owners_locator owners_locator(const struct henge_view *view) {
-    const struct endpoint_lookup *lookup = &view->endpoints;
+/* The fast path derives HENGE_OWNER_ZONE_REPEAT from the number of zones. */
+static uint32_t table_owners(const struct endpoint_lookup *lookup) {
     const struct henge_ring *ring = lookup->ring;
-    const bool has_tables = ring->partitions != 0 ? ring->has_spread_partitions : !ring->is_compact;
-    return lookup->entries != NULL && lookup->has_three_owners && has_tables &&
-                   view->ring_next->ring == ring
-               ? (struct owners_locator){ring->kernel->all.one, vector_kernel(ring)->all.group}
-               : (struct owners_locator){0};
+    if (lookup->entries == NULL) {
+        return 0;
+    }
+    if (ring->partitions != 0) {
+        return ring->spread_owners;
+    }
+    return ring->is_compact ? 0 : min_of(ring->members_count, (uint32_t)TABLE_OWNERS);
+}
+
+static struct owners_locator owners_locator(const struct henge_view *view) {
+    const struct henge_ring *ring = view->endpoints.ring;
+    return (struct owners_locator){view->ring_next->ring == ring ? ring->kernel->all.one
+                                                                 : locate_all_in_change,
+                                   vector_kernel(ring)->all.group};
 }
 
 /* With layout 0, henge_inline_locate calls henge_view_locate. */
@@ -172,6 +226,7 @@ void view_locate_init(struct henge_view *view, const struct endpoint_entry *entr
     lookup->first = first_locator(lookup);
     lookup->nearby = nearby_locator(lookup);
     lookup->all = owners_locator(view);
+    lookup->table_owners = table_owners(lookup);
     for (uint32_t rank = 0; rank < TABLE_OWNERS; rank++) {
         lookup->repeat_flags[rank] = rank < ring->zones_count ? 0 : HENGE_OWNER_ZONE_REPEAT;
     }

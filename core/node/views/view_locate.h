@@ -9,6 +9,13 @@
 void view_locate_init(struct henge_view *view, const struct endpoint_entry *entries, uint32_t zone);
 bool view_can_use_nearby_table(const struct endpoint_lookup *lookup);
 
+/* The general case of henge_view_locate_all. */
+enum henge_status view_search_all(const struct henge_view *view, uint64_t hash, size_t replicas,
+                                  struct henge_owners *owners_out);
+/* Completes a result that has only the current owners. The view's two rings differ. */
+void view_add_pending(const struct henge_view *view, uint64_t hash, size_t replicas,
+                      struct henge_owners *owners);
+
 static inline void endpoint_entry_fill(const struct record *record,
                                        struct endpoint_entry *entry_out) {
     entry_out->id = record->endpoint_id;

@@ -49,6 +49,20 @@ static uint32_t first_live_owner(const struct henge_view *of, const struct henge
     return HENGE_NO_SLOT;
 }
 
+/* The view takes shortcuts, but a lookup in the next ring does not. */
+static void check_pending(const struct henge_view *of, const struct henge_route *route,
+                          size_t replicas) {
+    struct henge_route next = {0};
+    (void)!henge_ring_owners(henge_view_ring(of, HENGE_RING_NEXT), route->hash, replicas, &next);
+    for (uint32_t i = 0; i < next.owners_count; i++) {
+        REQUIRE(henge_route_has(route, next.owners[i].slot));
+    }
+    for (uint32_t i = 0; i < route->owners_count; i++) {
+        const bool is_leaving = (route->owners[i].flags & HENGE_OWNER_LEAVING) != 0;
+        REQUIRE(is_leaving == !henge_route_has(&next, route->owners[i].slot));
+    }
+}
+
 static void check_hash(const struct henge_view *of, uint64_t hash, size_t replicas,
                        const struct henge_route *batched_route,
                        const struct henge_endpoint *batched_endpoint) {
@@ -60,6 +74,7 @@ static void check_hash(const struct henge_view *of, uint64_t hash, size_t replic
     REQUIRE(!memcmp(route.pending, batched_route->pending,
                     route.pending_count * sizeof(*route.pending)));
     seen.pending += route.pending_count;
+    check_pending(of, &route, replicas);
 
     struct henge_endpoint located, expected = {.slot = first_live_owner(of, &route)};
     const enum henge_status status = henge_view_locate(of, hash, replicas, &located);
