@@ -22,7 +22,20 @@ ring_route_prefetch(const struct henge_ring *ring, const uint64_t *hashes, size_
     }
 }
 
-/* The same for the hashes whose bits are set in `chosen`. */
+/* The same for `replicas` owners. More than three take a walk over the points. */
+__attribute__((always_inline)) static inline void ring_walk_prefetch(const struct henge_ring *ring,
+                                                                     const uint64_t *hashes,
+                                                                     size_t count,
+                                                                     size_t replicas) {
+    ring_route_prefetch(ring, hashes, count);
+    for (size_t i = 0; replicas > TABLE_OWNERS && ring->partitions == 0 && i < count; i++) {
+        const uint32_t *starts = &ring->starts[ring_cell_index(ring, hashes[i])];
+        __builtin_prefetch(&ring->points[starts[0]]);
+        __builtin_prefetch(&ring->points[starts[1]]);
+    }
+}
+
+/* Like ring_route_prefetch, for the hashes whose bits are set in `chosen`. */
 __attribute__((always_inline)) static inline void
 ring_route_prefetch_some(const struct henge_ring *ring, const uint64_t *hashes, uint32_t chosen) {
     for (; chosen != 0; chosen &= chosen - 1) {

@@ -163,26 +163,31 @@ enum henge_status henge_view_route(const struct henge_view *view, uint64_t hash,
     return route(view->ring->ring, view->ring_next->ring, hash, count, route_out);
 }
 
-const struct henge_ring *henge_view_ring_of_role(const struct henge_view *view, const char *role,
-                                                 enum henge_ring_which which) {
+/* Returns NULL if the view has no rings of this role. */
+static const struct role_rings *rings_of_role(const struct henge_view *view, const char *role) {
     for (size_t i = 0; i < HENGE_RING_ROLES_MAX && view->role_rings[i].current != NULL; i++) {
-        const struct role_rings *rings = &view->role_rings[i];
-        if (strcmp(rings->role, role) == 0) {
-            return which == HENGE_RING_NEXT ? rings->next->ring : rings->current->ring;
+        if (strcmp(view->role_rings[i].role, role) == 0) {
+            return &view->role_rings[i];
         }
     }
     return NULL;
 }
 
+const struct henge_ring *henge_view_ring_of_role(const struct henge_view *view, const char *role,
+                                                 enum henge_ring_which which) {
+    const struct role_rings *rings = rings_of_role(view, role);
+    if (rings == NULL) {
+        return NULL;
+    }
+    return which == HENGE_RING_NEXT ? rings->next->ring : rings->current->ring;
+}
+
 enum henge_status henge_view_route_of_role(const struct henge_view *view, const char *role,
                                            uint64_t hash, size_t count,
                                            struct henge_route *route_out) {
-    const struct henge_ring *current = henge_view_ring_of_role(view, role, HENGE_RING_CURRENT);
-    if (current == NULL) {
-        return HENGE_NOT_FOUND;
-    }
-    return route(current, henge_view_ring_of_role(view, role, HENGE_RING_NEXT), hash, count,
-                 route_out);
+    const struct role_rings *rings = rings_of_role(view, role);
+    return rings != NULL ? route(rings->current->ring, rings->next->ring, hash, count, route_out)
+                         : HENGE_NOT_FOUND;
 }
 
 /* Views are handed out as const because their visible contents never change. The pin count is not

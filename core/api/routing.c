@@ -100,7 +100,7 @@ static enum henge_status route_group(const struct henge_view *view, const uint64
                                      size_t count, size_t replicas,
                                      struct henge_route *routes_out) {
     const struct henge_ring *ring = view->ring->ring;
-    ring_route_prefetch(ring, hashes, count);
+    ring_walk_prefetch(ring, hashes, count, replicas);
     uint32_t moving = find_moving(view, hashes, count, replicas);
     enum henge_status status = HENGE_OK;
     for (size_t i = 0; i < count && status == HENGE_OK; i++) {
@@ -141,7 +141,7 @@ static enum henge_status locate_all_group(const struct henge_view *view, const u
     if (replicas <= lookup->table_owners) {
         lookup->all.group(lookup, hashes, count, replicas, owners_out);
     } else {
-        ring_route_prefetch(lookup->ring, hashes, count);
+        ring_walk_prefetch(lookup->ring, hashes, count, replicas);
         for (size_t i = 0; i < count && status == HENGE_OK; i++) {
             status = lookup->search_all(lookup, hashes[i], replicas, &owners_out[i]);
         }

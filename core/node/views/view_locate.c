@@ -95,8 +95,24 @@ static enum henge_status search_all(const struct endpoint_lookup *lookup, uint64
 
 /* --- Pending owners --- */
 
+/* Returns true if the tables of the next ring prove that it has these owners. While many members
+ * join, the map of moves marks most keys, but this still holds for most of them. */
+static bool has_same_owners(const struct henge_ring *next, uint64_t hash, size_t replicas,
+                            const struct henge_owners *current) {
+    const struct henge_owner *owners = current->owners;
+    struct three_owners found;
+    return replicas == TABLE_OWNERS && current->owners_count == TABLE_OWNERS &&
+           next->partitions == 0 && next->members_count >= TABLE_OWNERS &&
+           next->kernel->find_owners(next, hash, &found) &&
+           ((found.first ^ owners[0].endpoint.slot) | (found.second ^ owners[1].endpoint.slot) |
+            (found.third ^ owners[2].endpoint.slot)) == 0;
+}
+
 void view_add_pending(const struct henge_view *view, uint64_t hash, size_t replicas,
                       struct henge_owners *owners) {
+    if (has_same_owners(view->ring_next->ring, hash, replicas, owners)) {
+        return;
+    }
     struct henge_route route; /* an initializer would clear all of it */
     route.hash = hash;
     route.owners_count = owners->owners_count;
