@@ -62,6 +62,8 @@ if(MEMCACHED_FOUND) # tools/setup --bench
 endif()
 henge_bench(ring/instructions LINK runtime)
 target_sources(bench_instructions PRIVATE ring/route_node.c)
+henge_bench(ring/states LINK runtime ${CMAKE_DL_LIBS})
+target_sources(bench_states PRIVATE ring/route_library.c ring/route_node.c)
 henge_bench(ring/publish LINK runtime)
 target_sources(bench_publish PRIVATE ring/route_node.c)
 henge_bench(ring/rcu LINK runtime Threads::Threads)

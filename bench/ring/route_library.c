@@ -69,8 +69,12 @@ static bool prepare_nearby(const struct route_library *library) {
 bool route_library_open(struct route_library *library, const char *path,
                         struct henge_reader *reader) {
     char directory[] = "/dev/shm/henge-bench-XXXXXX", file[64], extension[PATH_MAX];
-    *library = (struct route_library){0};
-    if (!load(library, path)) {
+    *library = (struct route_library){.follower_create = henge_follower_create,
+                                      .follower_destroy = henge_follower_destroy,
+                                      .follower_refresh = henge_follower_refresh,
+                                      .follower_view = henge_follower_view,
+                                      .view_locate = henge_view_locate};
+    if (path != NULL && !load(library, path)) {
         return false;
     }
     if (mkdtemp(directory) == NULL) {

@@ -24,8 +24,9 @@ struct route_library {
     typeof(henge_view_locate_all_keys) *view_locate_all_keys;
 };
 
-/* Loads the library at `path`, and gives its follower the reader's view. Prints the reason and
- * returns false on failure. Close it in either case. */
+/* Loads the library at `path`, and gives its follower the reader's view. If `path` is NULL,
+ * the follower is one of the linked library. Prints the reason and returns false on failure.
+ * Close it in either case. */
 bool route_library_open(struct route_library *library, const char *path,
                         struct henge_reader *reader);
 void route_library_close(struct route_library *library);

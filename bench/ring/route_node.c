@@ -4,8 +4,10 @@
 #include "core/node/gossip_drivers.h"
 #include "core/node/gossip_node.h"
 #include "core/runtime/runtime_internal.h"
+#include "membership/state/record_marks.h"
 #include "membership/wire/wire.h"
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { MESSAGE_BYTES = 1400 };
 
@@ -21,27 +23,33 @@ static uint8_t *drop_packet(void *context, size_t *capacity_out) {
 }
 
 /* Delivers a gossip message in which a member announces itself. */
-static void announce(struct gossip_node *gossip, size_t index, enum henge_member_status status) {
+static void announce(struct gossip_node *gossip, const struct route_cluster *cluster, size_t index,
+                     enum henge_member_status status) {
     char name[32], zone[32];
     const struct record_fields fields = {
         .name = name,
         .name_bytes = (uint8_t)snprintf(name, sizeof(name), "node-%zu", index),
         .zone = zone,
         .zone_bytes = (uint8_t)snprintf(zone, sizeof(zone), "zone-%zu", index % ROUTE_ZONES),
-        .role = "",
+        .role = ROUTE_ROLE,
+        .role_bytes = sizeof(ROUTE_ROLE) - 1,
         .region = "",
         .generation = 1,
         .address = route_member_address(index),
         .weight = 1,
         .vnodes = ROUTE_VNODES,
-        .ring_state = HENGE_RING_ACTIVE};
+        .payload_version = index < cluster->not_serving ? MARK_NOT_SERVING : 0,
+        .ring_state = index >= cluster->members   ? HENGE_RING_JOINING
+                      : index < cluster->draining ? HENGE_RING_DRAINING
+                                                  : HENGE_RING_ACTIVE};
     uint8_t record[RECORD_ENCODED_BYTES_MAX], message[MESSAGE_BYTES];
     struct bytes_writer writer = bytes_writer_of(record, sizeof(record));
     record_encode(&writer, &fields);
-    const struct update update = {.name_hash = hash64_text(name),
-                                  .liveness = {.generation = 1, .status = (uint8_t)status},
-                                  .encoded = record,
-                                  .encoded_bytes = (uint16_t)bytes_written(&writer)};
+    const struct update update = {
+        .name_hash = hash64_text(name),
+        .liveness = {.generation = 1, .version = fields.payload_version, .status = (uint8_t)status},
+        .encoded = record,
+        .encoded_bytes = (uint16_t)bytes_written(&writer)};
     const struct message_header header = {
         .type = MESSAGE_GOSSIP, .source_name_hash = update.name_hash, .source_generation = 1};
     writer = bytes_writer_of(message, sizeof(message));
@@ -55,19 +63,53 @@ static void announce(struct gossip_node *gossip, size_t index, enum henge_member
                         &outbox);
 }
 
-static bool has_members(struct henge_reader *reader, size_t members, size_t down) {
+static bool has_members(struct henge_reader *reader, const struct route_cluster *cluster) {
     const struct henge_view *view;
+    struct henge_member member;
+    size_t not_up = 0, not_serving = 0;
     henge_reader_begin(reader, &view);
     const size_t owners = henge_ring_members_count(henge_view_ring(view, HENGE_RING_CURRENT));
-    size_t not_up = 0;
-    for (uint32_t slot = 0; slot <= members; slot++) {
-        not_up += !henge_view_is_up(view, slot);
+    const size_t next_owners = henge_ring_members_count(henge_view_ring(view, HENGE_RING_NEXT));
+    for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
+        not_up += !henge_view_is_up(view, member.slot);
+        not_serving += !henge_member_is_serving(&member);
     }
     henge_reader_end(reader);
-    return owners == members && not_up == down;
+    return owners == cluster->members &&
+           next_owners == owners + cluster->joining - cluster->draining &&
+           not_up == cluster->down && not_serving == cluster->not_serving;
+}
+
+/* Installs the placement that the members advertise. */
+static bool install(struct route_node *router, const struct route_cluster *cluster) {
+    struct henge_ring_member *members =
+        calloc(cluster->members + cluster->joining, sizeof(*members));
+    const struct henge_view *view;
+    struct henge_member member;
+    size_t count = 0;
+    if (members == NULL) {
+        return false;
+    }
+    henge_reader_begin(router->reader, &view);
+    henge_view_pin(view);
+    henge_reader_end(router->reader);
+    for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
+        if (!member.is_self) {
+            henge_ring_member_of(&member, &members[count++]);
+        }
+    }
+    const bool is_installed =
+        henge_node_install_ring(router->node, 1, members, count, NULL, 0) == HENGE_OK;
+    henge_view_unpin(view);
+    free(members);
+    return is_installed;
 }
 
 bool route_node_open(struct route_node *router, size_t members, size_t down) {
+    return route_node_open_as(router, &(struct route_cluster){.members = members, .down = down});
+}
+
+bool route_node_open_as(struct route_node *router, const struct route_cluster *cluster) {
     static const char *const settings[][2] = {
         {"name", "router"}, {"bind", "127.0.0.1:0"}, {"transport", "memory"},  {"threads", "0"},
         {"weight", "0"},    {"insecure", "yes"},     {"members_max", "16384"}, {"zone", "zone-0"}};
@@ -78,6 +120,8 @@ bool route_node_open(struct route_node *router, size_t members, size_t down) {
     for (size_t i = 0; status == HENGE_OK && i < sizeof(settings) / sizeof(*settings); i++) {
         status = henge_config_set(&config, settings[i][0], settings[i][1], reason, sizeof(reason));
     }
+    snprintf(config.ring_roles, sizeof(config.ring_roles), "%s",
+             cluster->has_role ? ROUTE_ROLE : "");
     *router = (struct route_node){0};
     if (status != HENGE_OK ||
         henge_runtime_create(&config, NULL, &router->runtime, reason, sizeof(reason)) != HENGE_OK ||
@@ -87,16 +131,17 @@ bool route_node_open(struct route_node *router, size_t members, size_t down) {
         fprintf(stderr, "henge bench route: %s\n", reason);
         return false;
     }
-    for (size_t i = 0; i < members; i++) {
-        announce(router->node->gossip, i, HENGE_ALIVE);
+    for (size_t i = 0; i < cluster->members + cluster->joining; i++) {
+        announce(router->node->gossip, cluster, i, HENGE_ALIVE);
     }
     if (henge_reader_create(router->node, "bench", &router->reader) != HENGE_OK) {
         return false;
     }
-    for (size_t i = 0; i < down; i++) {
-        announce(router->node->gossip, i, HENGE_SUSPECT);
+    for (size_t i = 0; i < cluster->down; i++) {
+        announce(router->node->gossip, cluster, i, HENGE_SUSPECT);
     }
-    return has_members(router->reader, members, down);
+    return (cluster->ring == ROUTE_GOSSIP || install(router, cluster)) &&
+           has_members(router->reader, cluster);
 }
 
 bool route_node_use_nearby(struct route_node *router) {
