@@ -1,7 +1,8 @@
 # A running node, from the top layer to the bottom. config/, node/ and managed/record/ have their own targets.
 henge_room(runtime
     SOURCES
-        api/conditions_api.c api/health.c api/installed_ring.c api/keys.c api/members.c
+        api/conditions_api.c api/health.c api/installed_ring.c api/next_owners.c
+        api/keys.c api/members.c
         api/memory_bound.c api/node.c api/node_calls.c api/node_check.c api/node_join.c
         api/node_maintain.c api/reader.c api/reconfigure.c api/departure.c api/runtime.c api/runtime_parts.c
         api/ffi.c api/stop_check.c

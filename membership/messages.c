@@ -162,7 +162,9 @@ static void receive_join(struct membership *membership, struct incoming_message 
     struct node_state *state = &membership->state;
     const bool can_stream = stream_payloads_available(&membership->anti_entropy.pulls.payloads);
     struct join_request request;
-    if (!join_request_get(&membership->join, state, incoming, can_stream, &request)) {
+    const struct installed_ring *ring = membership->ring_spread.ring;
+    if (!join_request_get(&membership->join, state, incoming, can_stream,
+                          ring != NULL ? ring->features : 0, &request)) {
         return;
     }
     if (request.reply.result == JOIN_REFUSED_RELEASE) {

@@ -4,6 +4,6 @@ henge_room(ring
         kernel_narrow.c kernel_partitioned.c kernel_sse2.c lookup.c member_list.c owned_digest.c
         owners.c partitioned.c partitioned_build.c points.c replicas.c parts.c save.c standalone.c
         even_zones.c kernel_neon.c nearby_table.c pick.c routes.c token_choice.c tokens.c zone_risk.c
-        key_hashes.c key_hashes_avx2.c moves.c
+        key_hashes.c key_hashes_avx2.c moves.c spec_copy.c spec_plan.c spec_read.c spec_write.c
         assignment/assign.c assignment/moves.c assignment/order.c assignment/shares.c
         assignment/state.c)

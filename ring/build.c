@@ -136,10 +136,8 @@ enum henge_status ring_build(struct memory *memory, const struct ring_parameters
         ring_destroy(memory, ring);
         return status;
     }
-    ring->up_by_slot = parameters->up_by_slot;
-    ring->version = parameters->version;
     ring->fingerprint = ring_fingerprint_of(parameters, all, count);
-    even_zones_set(ring, parameters->has_even_zones);
+    ring_adopt_parameters(ring, parameters);
     *ring_out = ring;
     return HENGE_OK;
 }

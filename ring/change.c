@@ -233,10 +233,8 @@ enum henge_status ring_apply(struct memory *memory, struct henge_ring *ring,
     memory_release(memory, change.members.index_of_slot, change.by_slot_bytes, HENGE_MEMORY_RING);
     if (status == HENGE_OK) {
         ring->slots_count = (uint32_t)slots_count;
-        ring->up_by_slot = parameters->up_by_slot;
-        ring->version = parameters->version;
         ring->fingerprint = ring_fingerprint_of_sum(parameters, change.hash_sum, count);
-        even_zones_set(ring, parameters->has_even_zones);
+        ring_adopt_parameters(ring, parameters);
     }
     return status;
 }

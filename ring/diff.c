@@ -66,7 +66,7 @@ static void even_owners_begin(struct henge_ring_diff_side *side) {
 /* Finds the owners at the point side->index. */
 static void owners_begin(struct henge_ring_diff_side *side, uint32_t count) {
     const struct henge_ring *ring = side->ring;
-    side->count = count < ring->members_count ? count : ring->members_count;
+    side->count = min_of(count, ring_owners_max(ring));
     if (ring->partitions != 0) {
         (void)partitioned_walk(ring, ring->points[side->index], side->count, side->slots);
         return;

@@ -23,6 +23,9 @@ uint64_t ring_member_hash(const struct ring_member *member) {
     hash = hash64_pair(hash, hash64_text(member->region));
     hash = hash64_pair(hash, hash64_text(member->role));
     hash = add_choices(hash, member);
+    if (member->tokens != NULL) {
+        hash = hash64_seeded(member->tokens, (size_t)member->vnodes * RING_TOKEN_BYTES, hash);
+    }
     const char *token_name = member_token_name(member);
     if (token_name != member->name && strcmp(token_name, member->name) != 0) {
         hash = hash64_pair(hash64_text(token_name), hash);
@@ -44,6 +47,7 @@ uint64_t ring_fingerprint_of_sum(const struct ring_parameters *parameters, uint6
                                  size_t count) {
     const uint64_t salt_hash = hash64(parameters->salt, sizeof(parameters->salt));
     sum += parameters->partitions != NULL ? parameters->partitions->hash : 0;
+    sum = parameters->is_imported ? hash64_pair(sum, parameters->has_own_hash) : sum;
     const uint64_t algorithm =
         ring_algorithm(parameters->has_even_zones && parameters->partitions == NULL);
     return hash64_pair(hash64_pair(algorithm, salt_hash), hash64_pair(sum, count));

@@ -15,7 +15,14 @@ uint32_t henge_ring_owner_hash(const struct henge_ring *ring, uint64_t hash) {
     return ring->kernel->owner(ring, hash);
 }
 
+bool henge_ring_has_own_hash(const struct henge_ring *ring) {
+    return ring->has_own_hash;
+}
+
 uint32_t henge_ring_owner(const struct henge_ring *ring, const void *key, size_t key_bytes) {
+    if (__builtin_expect(ring->has_own_hash, 0)) {
+        return HENGE_NO_SLOT;
+    }
     return ring->kernel->owner(ring, hash64(key, key_bytes));
 }
 

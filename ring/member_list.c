@@ -36,6 +36,22 @@ static const char *problem_of(const struct henge_ring_member *members, size_t in
     return NULL;
 }
 
+bool member_list_check(const struct henge_ring_member *members, size_t count, char *reason_out,
+                       size_t reason_bytes) {
+    if (count > SLOTS_MAX) {
+        snprintf(reason_out, reason_bytes, "%zu members; the limit is %d", count, SLOTS_MAX);
+        return false;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const char *problem = problem_of(members, i);
+        if (problem != NULL) {
+            snprintf(reason_out, reason_bytes, "member %zu: %s", i, problem);
+            return false;
+        }
+    }
+    return true;
+}
+
 static int compare_names(const void *left, const void *right) {
     const struct henge_ring_member *first = left;
     const struct henge_ring_member *second = right;
@@ -48,11 +64,6 @@ static enum henge_status take(const struct henge_ring_member *members, size_t co
                               struct henge_ring_member *taken, char *reason, size_t capacity) {
     uint64_t points = 0;
     for (size_t i = 0; i < count; i++) {
-        const char *problem = problem_of(members, i);
-        if (problem != NULL) {
-            snprintf(reason, capacity, "member %zu: %s", i, problem);
-            return HENGE_INVALID;
-        }
         taken[i] = ring_caller_member(members, i);
         while (taken[i].choices_bytes > 0 && taken[i].choices[taken[i].choices_bytes - 1] == 0) {
             taken[i].choices_bytes--;
@@ -111,8 +122,7 @@ static void put_members(struct bytes_writer *writer, const struct henge_ring_mem
 enum henge_status member_list_write(struct memory *memory, const struct henge_ring_member *members,
                                     size_t count, uint8_t **bytes_out, size_t *size_out,
                                     char *reason_out, size_t reason_bytes) {
-    if (count > SLOTS_MAX) {
-        snprintf(reason_out, reason_bytes, "%zu members; the limit is %d", count, SLOTS_MAX);
+    if (!member_list_check(members, count, reason_out, reason_bytes)) {
         return HENGE_INVALID;
     }
     struct henge_ring_member *taken =
@@ -142,6 +152,7 @@ enum henge_status member_list_write(struct memory *memory, const struct henge_ri
 /* --- Reading --- */
 
 static bool get_member(struct bytes_reader *reader, struct ring_member *member) {
+    *member = (struct ring_member){0};
     member->name = bytes_get_text(reader, HENGE_NAME_BYTES);
     member->zone = bytes_get_text(reader, HENGE_LABEL_BYTES);
     member->region = bytes_get_text(reader, HENGE_LABEL_BYTES);
@@ -196,4 +207,13 @@ enum henge_status member_list_read(struct memory *memory, const void *bytes, siz
     *members_out = members;
     *count_out = count;
     return HENGE_OK;
+}
+
+static int compare_name(const void *name, const void *member) {
+    return strcmp(name, ((const struct ring_member *)member)->name);
+}
+
+const struct ring_member *member_list_find(const struct ring_member *members, uint32_t count,
+                                           const char *name) {
+    return count > 0 ? bsearch(name, members, count, sizeof(*members), compare_name) : NULL;
 }

@@ -16,6 +16,9 @@
 
 #include "ring/ring.h"
 
+/* Checks each member by itself. Returns false with a reason. */
+bool member_list_check(const struct henge_ring_member *members, size_t count, char *reason_out,
+                       size_t reason_bytes);
 /* Encodes members supplied by the application. The caller owns the result (HENGE_MEMORY_RING).
  * Returns HENGE_INVALID, with a reason that names the member, if one is invalid, a name occurs
  * twice or there are too many. May also return HENGE_NO_MEMORY. */
@@ -29,5 +32,8 @@ enum henge_status member_list_write(struct memory *memory, const struct henge_ri
  * HENGE_NO_MEMORY. */
 enum henge_status member_list_read(struct memory *memory, const void *bytes, size_t size,
                                    struct ring_member **members_out, uint32_t *count_out);
+/* Searches members that are sorted by name. Returns NULL if none has it. */
+const struct ring_member *member_list_find(const struct ring_member *members, uint32_t count,
+                                           const char *name);
 
 #endif

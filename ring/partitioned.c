@@ -7,10 +7,11 @@
  * functions that enumerate ranges work as they do for tokens. Its cells are unused. */
 #include "ring/partitioned.h"
 
-/* After a partition's own owners, the walk continues with those of the following ranges. */
+/* After a partition's own owners, the walk continues with those of the following ranges, unless
+ * the table is imported. */
 size_t partitioned_walk(const struct henge_ring *ring, uint64_t hash, size_t count,
                         uint16_t *slots_out) {
-    const size_t wanted = count < ring->members_count ? count : ring->members_count;
+    const size_t wanted = count < ring_owners_max(ring) ? count : ring_owners_max(ring);
     size_t found = 0;
     for (; found < wanted && found < ring->partition_width; found++) {
         slots_out[found] = owner_at(ring, hash >> ring->partition_shift, found);

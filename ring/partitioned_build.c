@@ -69,3 +69,9 @@ void partitioned_fill(struct henge_ring *ring, const struct ring_partitions *tab
     }
     starts_fill(ring);
 }
+
+void ring_partitions_release(struct memory *memory, struct ring_partitions *partitions) {
+    memory_release(memory, partitions->slots,
+                   (size_t)partitions->count * partitions->width * sizeof(*partitions->slots),
+                   HENGE_MEMORY_RING);
+}

@@ -6,8 +6,6 @@
 #include "base/bytes.h"
 #include "ring/ring.h"
 
-enum { RING_TOKEN_BYTES = 6 };
-
 struct ring_part {
     const char *name; /* NULL: the slot owns nothing */
     uint16_t zone;    /* equal for the members of one zone */

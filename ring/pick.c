@@ -145,7 +145,7 @@ __attribute__((noinline)) static void walk_owners(const struct henge_ring *ring,
     walk.ring = ring;
     walk.best = best;
     walk.first = ring_point_index(ring, hash);
-    walk.left = min_of(count, (size_t)ring->members_count);
+    walk.left = min_of(count, (size_t)ring_owners_max(ring));
     set_clear(&walk.visited, ring);
     if (ring->partitions != 0) {
         walk_partitions(&walk);

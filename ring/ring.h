@@ -23,6 +23,7 @@ enum {
     RING_CANDIDATES = 16,
     RING_CHOICES_BYTES = HENGE_RING_CHOICES_BYTES,
     RING_CHOSEN_MAX = 2 * RING_CHOICES_BYTES, /* later virtual nodes use their first token */
+    RING_TOKEN_BYTES = 6,                     /* of a stored token, which is little-endian */
     RING_POINTS_MAX = 1 << 24,                /* across all members */
     /* Increment this with any change that can give a key different owners: to tokens, choices,
      * tie-breaking, zones or the key hash. Nodes with different algorithms have different
@@ -52,6 +53,7 @@ struct ring_member {
     /* The name from which its tokens are derived, which is that of the member it replaces. NULL or
      * empty means its own. Equal tokens of two members are still ordered by `name`. */
     const char *token_name;
+    const uint8_t *tokens; /* those of its points, if they are not derived; or NULL */
 };
 
 /* Owners that are assigned explicitly. The members' tokens then play no part. */
@@ -62,14 +64,18 @@ struct ring_partitions {
     uint64_t hash;   /* of the table, independently of slots; part of the fingerprint */
 };
 
+void ring_partitions_release(struct memory *memory, struct ring_partitions *partitions);
+
 struct ring_parameters {
     uint8_t salt[16]; /* of the cluster; zero without a cluster key */
     uint64_t version; /* what henge_ring_version returns */
     /* The state of each slot: see ring_slot_state. Lookups read it, so it must outlive the ring and
      * cover every slot. NULL means that all are serving. */
     const _Atomic uint8_t *up_by_slot;
-    bool is_compact;                   /* use few cells, trading lookup speed for memory */
-    bool has_even_zones;               /* see even_zones.c; ignored with partitions */
+    bool is_compact;     /* use few cells, trading lookup speed for memory */
+    bool has_even_zones; /* see even_zones.c; ignored with partitions */
+    bool is_imported;    /* see spec.h; its partitions have no other owners than those listed */
+    bool has_own_hash;   /* see henge_ring_has_own_hash; only if it is imported */
     const struct token_source *tokens; /* NULL, except in tests that force equal tokens */
     /* If NULL, keys are placed by tokens. Every slot in the table must belong to a member. */
     const struct ring_partitions *partitions;

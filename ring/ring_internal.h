@@ -175,17 +175,18 @@ struct henge_ring {
     uint64_t version;
     struct ring_moves *moves; /* only in the next ring of a view, and may be NULL: see moves.h */
     size_t block_bytes;
-    char *names;               /* by slot, NUL-padded to name_bytes; empty if there is no owner */
-    uint64_t *hashes;          /* by slot: its member's owner_hash, or 0 if there is no owner */
-    uint32_t slots_count;      /* highest slot + 1 */
-    uint32_t slots_capacity;   /* spare slots let change.c add members in place */
-    uint32_t points_capacity;  /* and so do spare points */
-    uint16_t name_bytes;       /* the longest name, rounded up; at most HENGE_NAME_BYTES */
-    bool is_compact;           /* see struct ring_parameters */
-    uint8_t spread_owners;     /* up to TABLE_OWNERS, which in each partition span the most zones */
-    uint32_t partition_width;  /* owners per partition */
-    bool has_even_zones;       /* see struct ring_parameters */
-    struct zone_rounds rounds; /* only with has_even_zones */
+    char *names;              /* by slot, NUL-padded to name_bytes; empty if there is no owner */
+    uint64_t *hashes;         /* by slot: its member's owner_hash, or 0 if there is no owner */
+    uint32_t slots_count;     /* highest slot + 1 */
+    uint32_t slots_capacity;  /* spare slots let change.c add members in place */
+    uint32_t points_capacity; /* and so do spare points */
+    uint16_t name_bytes;      /* the longest name, rounded up; at most HENGE_NAME_BYTES */
+    bool is_compact;          /* see struct ring_parameters */
+    uint8_t spread_owners;    /* up to TABLE_OWNERS, which in each partition span the most zones */
+    uint32_t partition_width; /* owners per partition */
+    bool has_even_zones;      /* see struct ring_parameters */
+    bool is_imported, has_own_hash;       /* likewise */
+    struct zone_rounds rounds;            /* only with has_even_zones */
     struct henge_allocator own_allocator; /* all zero unless the application owns the ring */
 };
 
@@ -263,6 +264,8 @@ struct token_text token_text_of(const uint8_t salt[16], const char *name);
 uint64_t token_of(struct token_text *text, uint32_t vnode, uint32_t choice);
 /* Returns a virtual node's choice from an array of `bytes` bytes, or 0 beyond its end. */
 uint32_t choice_at(const uint8_t *choices, size_t bytes, uint32_t vnode);
+/* Returns one of member->tokens. */
+uint64_t member_listed_token(const struct ring_member *member, uint32_t index);
 /* Writes the member's points in virtual node order. member_points gives their number. */
 void member_points_fill(const struct ring_parameters *parameters, const struct ring_member *member,
                         uint64_t *points);
@@ -378,6 +381,13 @@ const struct ring_kernel *ring_kernel_of_name(const char *name);
 struct henge_ring_member ring_caller_member(const struct henge_ring_member *members, size_t index);
 /* Returns why the member at `index` is invalid, or NULL. */
 const char *ring_caller_member_problem(const struct henge_ring_member *members, size_t index);
+/* Copies the caller's parameters, which may be NULL. Returns false if they are invalid. */
+bool ring_caller_parameters(const struct henge_ring_parameters *parameters,
+                            struct henge_ring_parameters *own_out);
+struct ring_parameters ring_parameters_of(const struct henge_ring_parameters *own);
+/* Keeps the members of the current or next ring at the start of the array, and returns their
+ * number. */
+size_t ring_members_select(enum henge_ring_which which, struct ring_member *members, size_t count);
 
 /* --- Inline utilities --- */
 
@@ -398,6 +408,21 @@ static inline uint64_t last_hash_of(uint64_t token) {
 /* The slot must be below slots_count. */
 static inline char *ring_name(const struct henge_ring *ring, uint32_t slot) {
     return ring->names + (size_t)slot * ring->name_bytes;
+}
+
+/* Returns the most owners that a hash can have. */
+static inline uint32_t ring_owners_max(const struct henge_ring *ring) {
+    return ring->is_imported && ring->partitions != 0 ? ring->partition_width : ring->members_count;
+}
+
+/* Sets what a ring takes from its parameters. Call it last whenever one is built or changed. */
+static inline void ring_adopt_parameters(struct henge_ring *ring,
+                                         const struct ring_parameters *parameters) {
+    ring->up_by_slot = parameters->up_by_slot;
+    ring->version = parameters->version;
+    ring->is_imported = parameters->is_imported;
+    ring->has_own_hash = parameters->has_own_hash;
+    even_zones_set(ring, parameters->has_even_zones);
 }
 
 /* Returns how many of `slots` are in the same zone as `slot`. */

@@ -18,6 +18,10 @@ enum {
     FORMAT_TOKENS = 1,
     FORMAT_PARTITIONS = 2,
     FORMAT_EVEN_ZONES = 3, /* the same fields as FORMAT_TOKENS */
+    FORMAT_MASK = 0xff,
+    /* These are added to the format, so releases that do not know them reject the ring. */
+    FORMAT_IMPORTED = 1 << 8,
+    FORMAT_OWN_HASH = 1 << 9,
     HEADER_BYTES = sizeof(MAGIC) + 4 + 8 + 4 + 4,
     MEMBER_BYTES_MIN = 1 + 1 + 2, /* name length, a one-byte name, zone */
     POINT_BYTES = 8,
@@ -107,9 +111,11 @@ static void write_ring(const struct henge_ring *ring, const struct order *order,
                        struct bytes_writer *writer) {
     const size_t start = bytes_written(writer);
     bytes_put(writer, MAGIC, sizeof(MAGIC));
-    bytes_put_u32(writer, ring->partitions != 0  ? FORMAT_PARTITIONS
-                          : ring->has_even_zones ? FORMAT_EVEN_ZONES
-                                                 : FORMAT_TOKENS);
+    const uint32_t format = ring->partitions != 0  ? FORMAT_PARTITIONS
+                            : ring->has_even_zones ? FORMAT_EVEN_ZONES
+                                                   : FORMAT_TOKENS;
+    bytes_put_u32(writer, format | (ring->is_imported ? FORMAT_IMPORTED : 0) |
+                              (ring->has_own_hash ? FORMAT_OWN_HASH : 0));
     bytes_put_u64(writer, ring->fingerprint);
     bytes_put_u32(writer, order->count);
     bytes_put_u32(writer, ring->partitions != 0 ? ring->partitions : ring->points_count);
@@ -182,7 +188,7 @@ struct header {
     uint64_t fingerprint;
     uint32_t members_count;
     uint32_t points_count; /* or that of the partitions */
-    bool has_partitions, has_even_zones;
+    bool has_partitions, has_even_zones, is_imported, has_own_hash;
     const uint8_t *slots; /* a u16 for each rank; NULL: a member's slot is its rank */
     uint32_t slots_count; /* highest slot + 1 */
 };
@@ -198,15 +204,17 @@ static enum henge_status read_header(struct bytes_reader *reader, size_t size,
                                      struct header *header_out) {
     const uint8_t *start = reader->at;
     const uint8_t *magic = bytes_get(reader, sizeof(MAGIC));
-    const uint32_t format = bytes_get_u32(reader);
-    if (magic == NULL || memcmp(magic, MAGIC, sizeof(MAGIC)) != 0 || format == 0) {
+    const uint32_t word = bytes_get_u32(reader), format = word & FORMAT_MASK;
+    if (magic == NULL || memcmp(magic, MAGIC, sizeof(MAGIC)) != 0 || word == 0) {
         return HENGE_CORRUPT;
     }
-    if (format > FORMAT_EVEN_ZONES) {
+    if (format == 0 || format > FORMAT_EVEN_ZONES || word >= 2 * FORMAT_OWN_HASH) {
         return HENGE_UNSUPPORTED;
     }
     header_out->has_partitions = format == FORMAT_PARTITIONS;
     header_out->has_even_zones = format == FORMAT_EVEN_ZONES;
+    header_out->is_imported = (word & FORMAT_IMPORTED) != 0;
+    header_out->has_own_hash = (word & FORMAT_OWN_HASH) != 0;
     header_out->fingerprint = bytes_get_u64(reader);
     header_out->members_count = bytes_get_u32(reader);
     header_out->points_count = bytes_get_u32(reader);
@@ -226,6 +234,13 @@ static enum henge_status read_header(struct bytes_reader *reader, size_t size,
         (header_out->has_partitions || header_out->points_count >= header_out->members_count) &&
         bytes_left(reader) >= needed;
     return is_valid ? HENGE_OK : HENGE_CORRUPT;
+}
+
+static void adopt_header(struct henge_ring *ring, const struct header *header) {
+    ring->fingerprint = header->fingerprint;
+    ring_adopt_parameters(ring, &(struct ring_parameters){.has_even_zones = header->has_even_zones,
+                                                          .is_imported = header->is_imported,
+                                                          .has_own_hash = header->has_own_hash});
 }
 
 /* On entry, each zone is numbered by any one of its slots. A ring requires the lowest. */
@@ -303,9 +318,8 @@ static enum henge_status read_body(struct memory *memory, const struct header *h
         status = is_valid ? HENGE_OK : HENGE_CORRUPT;
     }
     if (status == HENGE_OK) {
-        ring->fingerprint = header->fingerprint;
         cells_fill(ring);
-        even_zones_set(ring, header->has_even_zones);
+        adopt_header(ring, header);
         *ring_out = ring;
     } else {
         ring_destroy(memory, ring);
@@ -362,8 +376,8 @@ static enum henge_status read_partitioned(struct memory *memory, const struct he
                                                       : HENGE_CORRUPT;
     }
     if (status == HENGE_OK) {
-        ring->fingerprint = header->fingerprint;
         partitioned_fill(ring, &table);
+        adopt_header(ring, header);
         *ring_out = ring;
     } else {
         ring_destroy(memory, ring);

@@ -97,28 +97,47 @@ static struct ring_member member_at(const struct henge_ring_member *members, siz
                                 .choices_bytes = (uint8_t)member.choices_bytes};
 }
 
-/* Copies the members of the current or next ring to `taken`, and returns their number. In the next
- * ring all count as ACTIVE, as they will be once it becomes current, so it already has its final
- * fingerprint. */
-static size_t take_members(enum henge_ring_which which, const struct henge_ring_member *members,
-                           size_t count, struct ring_member *taken) {
-    size_t taken_count = 0;
-    for (size_t i = 0; i < count; i++) {
-        struct ring_member member = member_at(members, i);
-        if (ring_has_state(which, member.ring_state)) {
-            member.ring_state = which == HENGE_RING_NEXT ? HENGE_RING_ACTIVE : member.ring_state;
-            taken[taken_count++] = member;
-        }
-    }
-    return taken_count;
+static uint64_t points_of(const struct ring_member *member) {
+    return (uint64_t)member->vnodes * member->weight;
 }
 
-static uint64_t points_of(const struct ring_member *members, size_t count) {
-    uint64_t points = 0;
+/* In the next ring all count as ACTIVE, as they will be once it becomes current, so it already has
+ * its final fingerprint. If all are joining, they must own the keys. */
+size_t ring_members_select(enum henge_ring_which which, struct ring_member *members, size_t count) {
+    bool has_owner = false;
     for (size_t i = 0; i < count; i++) {
-        points += (uint64_t)members[i].vnodes * members[i].weight;
+        has_owner |= ring_has_state(which, members[i].ring_state) && points_of(&members[i]) > 0;
     }
-    return points;
+    which = has_owner ? which : HENGE_RING_NEXT;
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct ring_member member = members[i];
+        if (!ring_has_state(which, member.ring_state)) {
+            continue;
+        }
+        if (which == HENGE_RING_NEXT && member.ring_state != HENGE_RING_ACTIVE) {
+            member.ring_state = HENGE_RING_ACTIVE;
+            member.hash = 0;
+        }
+        members[kept++] = member;
+    }
+    return kept;
+}
+
+bool ring_caller_parameters(const struct henge_ring_parameters *parameters,
+                            struct henge_ring_parameters *own_out) {
+    *own_out = (struct henge_ring_parameters){.size_bytes = sizeof(*own_out)};
+    return (parameters == NULL || caller_struct_has_size(parameters, PARAMETERS_FIRST_BYTES)) &&
+           caller_struct_read(own_out, sizeof(*own_out), PARAMETERS_FIRST_BYTES, parameters) &&
+           caller_struct_is_known(own_out->allocator, sizeof(*own_out->allocator)) &&
+           (unsigned)own_out->which <= HENGE_RING_NEXT;
+}
+
+struct ring_parameters ring_parameters_of(const struct henge_ring_parameters *own) {
+    struct ring_parameters parameters = {.version = own->version,
+                                         .has_even_zones = own->even_zones != 0};
+    memcpy(parameters.salt, own->salt, sizeof(own->salt));
+    return parameters;
 }
 
 /* Returns HENGE_INVALID if two members share a name. ring_build would detect that only if two of
@@ -166,13 +185,9 @@ static void members_release(struct standalone *built, size_t capacity) {
 static enum henge_status build(const struct henge_ring_parameters *parameters,
                                const struct henge_ring_member *members, size_t count,
                                struct standalone *built) {
-    struct henge_ring_parameters own = {.size_bytes = sizeof(own)};
-    if ((parameters != NULL && !caller_struct_has_size(parameters, PARAMETERS_FIRST_BYTES)) ||
-        !caller_struct_read(&own, sizeof(own), PARAMETERS_FIRST_BYTES, parameters) ||
-        !caller_struct_is_known(own.allocator, sizeof(*own.allocator))) {
-        return HENGE_INVALID;
-    }
-    if ((unsigned)own.which > HENGE_RING_NEXT || count > SLOTS_MAX || !are_valid(members, count)) {
+    struct henge_ring_parameters own;
+    if (!ring_caller_parameters(parameters, &own) || count > SLOTS_MAX ||
+        !are_valid(members, count)) {
         return HENGE_INVALID;
     }
     memory_init(&built->memory, own.allocator);
@@ -185,14 +200,11 @@ static enum henge_status build(const struct henge_ring_parameters *parameters,
     if (built->members == NULL) {
         return HENGE_NO_MEMORY;
     }
-    built->count = take_members(own.which, members, count, built->members);
-    /* If all are joining, they must own the keys. */
-    if (points_of(built->members, built->count) == 0) {
-        built->count = take_members(HENGE_RING_NEXT, members, count, built->members);
+    for (size_t i = 0; i < count; i++) {
+        built->members[i] = member_at(members, i);
     }
-    built->parameters =
-        (struct ring_parameters){.version = own.version, .has_even_zones = own.even_zones != 0};
-    memcpy(built->parameters.salt, own.salt, sizeof(own.salt));
+    built->count = ring_members_select(own.which, built->members, count);
+    built->parameters = ring_parameters_of(&own);
     status =
         ring_build(&built->memory, &built->parameters, built->members, built->count, &built->ring);
     if (status != HENGE_OK) {
@@ -234,9 +246,8 @@ enum henge_status henge_ring_choose_tokens(const struct henge_ring_parameters *p
                                        .candidates = RING_CANDIDATES,
                                        .kept = kept};
     /* The member need not be in the ring, so its points have not been checked yet. */
-    status = points_of(&self, 1) <= RING_POINTS_MAX
-                 ? ring_choose(&built.memory, &choice, choices_out)
-                 : HENGE_INVALID;
+    status = points_of(&self) <= RING_POINTS_MAX ? ring_choose(&built.memory, &choice, choices_out)
+                                                 : HENGE_INVALID;
     ring_destroy(&built.memory, built.ring);
     members_release(&built, count);
     return status;

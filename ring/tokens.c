@@ -52,10 +52,20 @@ static void fill_tokens(const uint8_t salt[16], const struct ring_member *member
     }
 }
 
+uint64_t member_listed_token(const struct ring_member *member, uint32_t index) {
+    struct bytes_reader reader =
+        bytes_reader_of(member->tokens + (size_t)index * RING_TOKEN_BYTES, RING_TOKEN_BYTES);
+    return bytes_get_integer(&reader, RING_TOKEN_BYTES);
+}
+
 void member_points_fill(const struct ring_parameters *parameters, const struct ring_member *member,
                         uint64_t *points) {
     const size_t count = member_points(member);
-    if (parameters->tokens != NULL) {
+    if (member->tokens != NULL) {
+        for (uint32_t i = 0; i < count; i++) {
+            points[i] = member_listed_token(member, i);
+        }
+    } else if (parameters->tokens != NULL) {
         parameters->tokens->fill(parameters->tokens->context, member, points, count);
     } else {
         fill_tokens(parameters->salt, member, points, count);

@@ -3,13 +3,19 @@
 #include "base/min_max.h"
 #include "core/runtime/view_holders.h"
 #include "henge/routing.h"
+#include "ring/ring_internal.h"
 #include <errno.h>
 #include <limits.h>
 #include <string.h>
 #include <sys/socket.h>
 
-static uint64_t locate(const struct henge_view *view, uint64_t hash, unsigned replicas) {
+/* `is_of_key` says that henge has computed the hash. */
+static inline uint64_t locate(const struct henge_view *view, uint64_t hash, unsigned replicas,
+                              bool is_of_key) {
     struct henge_endpoint endpoint;
+    if (is_of_key && view->endpoints.ring->has_own_hash) {
+        return 0;
+    }
     return henge_view_locate(view, hash, replicas, &endpoint) == HENGE_OK ? endpoint.id : 0;
 }
 
@@ -21,30 +27,36 @@ static bool may_begin(const struct henge_reader *reader) {
                EPOCH_OUTSIDE;
 }
 
-uint64_t henge_reader_locate_hash(struct henge_reader *reader, uint64_t hash, unsigned replicas) {
+static inline uint64_t locate_in_section(struct henge_reader *reader, uint64_t hash,
+                                         unsigned replicas, bool is_of_key) {
     const struct henge_view *view;
     if (reader == NULL || !may_begin(reader)) {
         return 0;
     }
     henge_reader_begin(reader, &view);
-    const uint64_t id = locate(view, hash, replicas);
+    const uint64_t id = locate(view, hash, replicas, is_of_key);
     henge_reader_end(reader);
     return id;
 }
 
+uint64_t henge_reader_locate_hash(struct henge_reader *reader, uint64_t hash, unsigned replicas) {
+    return locate_in_section(reader, hash, replicas, false);
+}
+
 uint64_t henge_reader_locate_key(struct henge_reader *reader, const void *key, unsigned key_bytes,
                                  unsigned replicas) {
-    return henge_reader_locate_hash(reader, henge_ring_hash(key, key_bytes), replicas);
+    return locate_in_section(reader, henge_ring_hash(key, key_bytes), replicas, true);
 }
 
 uint64_t henge_follower_locate_hash(const struct henge_follower *follower, uint64_t hash,
                                     unsigned replicas) {
-    return follower != NULL ? locate(henge_follower_view(follower), hash, replicas) : 0;
+    return follower != NULL ? locate(henge_follower_view(follower), hash, replicas, false) : 0;
 }
 
 uint64_t henge_follower_locate_key(const struct henge_follower *follower, const void *key,
                                    unsigned key_bytes, unsigned replicas) {
-    return henge_follower_locate_hash(follower, henge_ring_hash(key, key_bytes), replicas);
+    const uint64_t hash = henge_ring_hash(key, key_bytes);
+    return follower != NULL ? locate(henge_follower_view(follower), hash, replicas, true) : 0;
 }
 
 enum { BATCH_KEYS = 32 };

@@ -1,10 +1,12 @@
-/* core/api/installed_ring.c - the public functions of henge/installed_ring.h. The application's
- * thread validates and serializes the members. The gossip thread then installs the bytes, just as
- * it does with those from other nodes (core/node/gossip_placement.c). */
+/* core/api/installed_ring.c - the public functions of henge/installed_ring.h, and those of
+ * henge/ring_spec.h that need a node. The application's thread validates and serializes the
+ * members. The gossip thread then installs the bytes, just as it does with those from other nodes
+ * (core/node/gossip_placement.c). */
 #include "henge/installed_ring.h"
 #include "core/background/maintenance.h"
 #include "core/runtime/registry.h"
-#include "ring/member_list.h"
+#include "core/service/node_topology.h"
+#include "ring/spec.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -29,13 +31,15 @@ static void explain(enum henge_status status, uint64_t version, uint64_t install
 }
 
 static enum henge_status install(struct henge_node *node, uint64_t version,
-                                 const struct henge_ring_member *members, size_t count,
-                                 char *reason, size_t capacity) {
+                                 const struct henge_ring_spec *spec, char *reason,
+                                 size_t capacity) {
     struct memory *memory = &node->runtime->memory;
-    struct control control = {.kind = CONTROL_INSTALL_RING, .install_ring = {.version = version}};
+    char outdated[HENGE_NAME_BYTES] = "";
+    struct control control = {.kind = CONTROL_INSTALL_RING,
+                              .install_ring = {.version = version, .outdated_out = outdated}};
     uint8_t *bytes = NULL;
-    enum henge_status status = member_list_write(memory, members, count, &bytes,
-                                                 &control.install_ring.size, reason, capacity);
+    enum henge_status status =
+        ring_spec_write(memory, spec, &bytes, &control.install_ring.size, reason, capacity);
     if (status != HENGE_OK) {
         return status;
     }
@@ -48,6 +52,13 @@ static enum henge_status install(struct henge_node *node, uint64_t version,
                  "henge_topology_change or 'henge topology'");
         return status;
     }
+    if (status == HENGE_UNSUPPORTED) {
+        snprintf(reason, capacity,
+                 "%s does not support this kind of ring, and would route by another; upgrade every "
+                 "member first, including routers, and evict those that are gone",
+                 outdated);
+        return status;
+    }
     if (status != HENGE_OK) {
         explain(status, version, control.install_ring.version, reason, capacity);
         return status;
@@ -56,9 +67,9 @@ static enum henge_status install(struct henge_node *node, uint64_t version,
     return HENGE_OK;
 }
 
-enum henge_status henge_node_install_ring(struct henge_node *node, uint64_t version,
-                                          const struct henge_ring_member *members, size_t count,
-                                          char *reason_out, size_t reason_bytes) {
+enum henge_status henge_node_install_ring_spec(struct henge_node *node, uint64_t version,
+                                               const struct henge_ring_spec *spec, char *reason_out,
+                                               size_t reason_bytes) {
     char own_reason[HENGE_REASON_BYTES];
     char *reason = reason_out != NULL && reason_bytes > 0 ? reason_out : own_reason;
     const size_t capacity = reason == reason_out ? reason_bytes : sizeof(own_reason);
@@ -71,9 +82,23 @@ enum henge_status henge_node_install_ring(struct henge_node *node, uint64_t vers
         snprintf(reason, capacity, "%s", henge_status_text(HENGE_STOPPED));
         return HENGE_STOPPED;
     }
-    const enum henge_status status = install(node, version, members, count, reason, capacity);
+    const enum henge_status status = install(node, version, spec, reason, capacity);
     node_exit(node);
     return status;
+}
+
+enum henge_status henge_node_install_ring(struct henge_node *node, uint64_t version,
+                                          const struct henge_ring_member *members, size_t count,
+                                          char *reason_out, size_t reason_bytes) {
+    const struct henge_ring_spec spec = {
+        .size_bytes = sizeof(spec), .members = members, .members_count = count};
+    return henge_node_install_ring_spec(node, version, &spec, reason_out, reason_bytes);
+}
+
+enum henge_status henge_view_ring_spec(const struct henge_view *view,
+                                       struct henge_ring_spec **spec_out) {
+    const struct installed_ring *ring = view_installed_ring(view);
+    return ring != NULL ? ring_spec_copy(ring->bytes, ring->size, spec_out) : HENGE_NOT_FOUND;
 }
 
 uint64_t henge_view_installed_version(const struct henge_view *view) {

@@ -29,6 +29,7 @@ enum {
     SNAPSHOT_MEMBER_BYTES = MESSAGE_BYTES_MAX + 2, /* one message per member */
     SNAPSHOT_TOMBSTONE_BYTES = 64,
     POINT_SCRATCH_BYTES = 32, /* to sort, change, or choose tokens */
+    PARTITION_BYTES = 12,     /* in a ring, apart from its owners */
     NEARBY_POINT_BYTES = 8,   /* in the table for nearby lookups */
     SLOT_BYTES = 96,          /* name, hash and zone in a ring, and half of a view's endpoint */
     SLOT_SCRATCH_BYTES = 256, /* to gather members and assign their slots */
@@ -90,18 +91,23 @@ static uint64_t rings_bytes(const struct henge_config *config) {
     const uint64_t listed = min_of(list_bytes / LISTED_BYTES_MIN, UINT16_MAX);
     const uint64_t slots = min_of(config->members_max + lists * listed, UINT16_MAX);
     const uint64_t points = config->ring_points_max;
+    /* An installed table is at most doubled by padding, and has at most one point per row. */
+    const uint64_t table = min_of(2 * list_bytes, 1024 * KIB);
+    const uint64_t table_ring = table + min_of(list_bytes, 65536) * PARTITION_BYTES;
     const uint64_t point_bytes =
         config->ring_compact != 0 ? VIEW_COMPACT_POINT_BYTES : VIEW_POINT_BYTES;
     /* Rings of up to 16384 points have twice the cells. Every other ring has a map of moves. */
-    const uint64_t ring =
-        9 * KIB + (points + min_of(points, 16384)) * point_bytes + slots * SLOT_BYTES;
+    const uint64_t ring = 9 * KIB +
+                          max_of((points + min_of(points, 16384)) * point_bytes, table_ring) +
+                          slots * SLOT_BYTES;
     const uint64_t rings = holders * 2 * (1 + roles_count(config->ring_roles)) + 1;
     const uint64_t own_points =
         config->ring_token_choices != 1 ? (uint64_t)config->vnodes * RECORD_WEIGHT_MAX : 0;
     const uint64_t copies = 2 + 5; /* a receive buffer that doubles, and the buffers for its file */
     const uint64_t nearby = config->ring_compact != 0 ? 0 : KIB + points * NEARBY_POINT_BYTES;
     return rings * ring + holders * nearby + (points + own_points) * POINT_SCRATCH_BYTES +
-           slots * SLOT_SCRATCH_BYTES + lists * (list_bytes + listed * sizeof(struct ring_member)) +
+           slots * SLOT_SCRATCH_BYTES +
+           lists * (list_bytes + 2 * table + listed * sizeof(struct ring_member)) +
            copies * list_bytes;
 }
 

@@ -79,6 +79,9 @@ enum henge_status henge_view_locate_keys(const struct henge_view *view,
     if (!is_valid_replicas(without_flags(replicas))) {
         return HENGE_INVALID;
     }
+    if (view->endpoints.ring->has_own_hash) {
+        return HENGE_UNSUPPORTED;
+    }
     struct group_hashes scratch;
     for (size_t at = 0; at < count; at += GROUP_HASHES) {
         const size_t size = group_size(count - at);
@@ -170,6 +173,9 @@ enum henge_status henge_view_locate_all_keys(const struct henge_view *view,
                                              uint64_t *hashes_out) {
     if (!is_valid_replicas(replicas)) {
         return HENGE_INVALID;
+    }
+    if (view->endpoints.ring->has_own_hash) {
+        return HENGE_UNSUPPORTED;
     }
     if (count > 0 && view->endpoints.ring->points_count == 0) {
         return HENGE_EMPTY; /* before any hash is written */

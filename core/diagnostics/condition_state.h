@@ -53,6 +53,7 @@ struct condition_inputs {
     uint32_t dead_warning_s;
     uint32_t troubled[TROUBLE_COUNT];
     uint32_t unsupported;                    /* live members whose release is too old */
+    uint32_t without_ring_spec;              /* those that lack HENGE_FEATURE_RING_SPEC */
     counter members_not_serving, is_serving; /* for the metrics */
     char seeds[128];                         /* "a:7946, b:7946, ...", for messages */
     bool has_other_seeds;    /* the configuration names a seed other than this node */

@@ -224,10 +224,11 @@ static void log_refused_release(struct node_log *log, const struct gossip_node *
     }
     log->refusals = refusals->count;
     if (log_pace_is_due(&log->refusal, refusals->name, now_ns, &withheld)) {
-        log_write(log->log, HENGE_LOG_ERROR,
-                  "%s: %s cannot join, because it runs %s, which cannot be in one cluster with "
-                  "this release; " UPGRADE_STEP,
-                  log->config->name, refusals->name, refusals->release);
+        log_write(log->log, HENGE_LOG_ERROR, "%s: %s cannot join, because it runs %s, which %s",
+                  log->config->name, refusals->name, refusals->release,
+                  refusals->is_for_ring
+                      ? "cannot follow the installed ring; upgrade it"
+                      : "cannot be in one cluster with this release; " UPGRADE_STEP);
     }
 }
 

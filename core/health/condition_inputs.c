@@ -58,6 +58,8 @@ void condition_inputs_configure(struct henge_node *node, const struct henge_conf
 static void count_troubles(struct condition_inputs *inputs, const struct record *record,
                            uint32_t delta) {
     inputs->unsupported += record_is_supported(record) ? 0 : delta;
+    inputs->without_ring_spec +=
+        (record_features(record) & HENGE_FEATURE_RING_SPEC) != 0 ? 0 : delta;
     if (record_health_marks(record) == 0) {
         return;
     }

@@ -25,17 +25,22 @@ bool members_unsupported_holds(const struct henge_node *node, uint64_t now_ns) {
     return node->conditions.inputs.unsupported > 0;
 }
 
-void members_unsupported_describe(const struct henge_node *node,
-                                  struct henge_condition_state *out) {
+/* Lists the live members for which `is_fit` is false. */
+static void list_unfit(const struct henge_node *node, bool (*is_fit)(const struct record *record),
+                       struct name_list *names) {
     const struct membership *membership = node->gossip->membership;
-    struct name_list names = {0};
     for (uint32_t slot = 0; slot < membership_slots(membership); slot++) {
         const struct member *member = membership_member(membership, slot);
-        if (member->record != NULL && member->status < HENGE_DEAD &&
-            !record_is_supported(member->record)) {
-            name_list_add(&names, member->record->name);
+        if (member->record != NULL && member->status < HENGE_DEAD && !is_fit(member->record)) {
+            name_list_add(names, member->record->name);
         }
     }
+}
+
+void members_unsupported_describe(const struct henge_node *node,
+                                  struct henge_condition_state *out) {
+    struct name_list names = {0};
+    list_unfit(node, record_is_supported, &names);
     const bool is_one = names.count == 1;
     CONDITION_CAUSE(out,
                     "%s %s a release before " OLDEST_SUPPORTED_RELEASE ", which cannot be in one "
@@ -45,4 +50,27 @@ void members_unsupported_describe(const struct henge_node *node,
                      "stop %s now, and upgrade %s to " OLDEST_SUPPORTED_RELEASE " or later; "
                      "until then, stop no other member",
                      is_one ? "it" : "them", is_one ? "it" : "them");
+}
+
+bool ring_unsupported_holds(const struct henge_node *node, uint64_t now_ns) {
+    const struct installed_members *installed = node->gossip->installed;
+    (void)now_ns;
+    return installed != NULL && installed->is_imported &&
+           node->conditions.inputs.without_ring_spec > 0;
+}
+
+static bool has_ring_spec(const struct record *record) {
+    return (record_features(record) & HENGE_FEATURE_RING_SPEC) != 0;
+}
+
+void ring_unsupported_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    struct name_list names = {0};
+    list_unfit(node, has_ring_spec, &names);
+    const bool is_one = names.count == 1;
+    CONDITION_CAUSE(out,
+                    "%s %s a release that ignores the installed ring, and so %s keys to the wrong "
+                    "owners",
+                    name_list_finish(&names), is_one ? "runs" : "run", is_one ? "sends" : "send");
+    CONDITION_REMEDY(out, "stop %s now, and upgrade %s to this release", is_one ? "it" : "them",
+                     is_one ? "it" : "them");
 }

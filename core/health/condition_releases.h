@@ -12,4 +12,7 @@ void upgrade_refused_describe(const struct henge_node *node, struct henge_condit
 bool members_unsupported_holds(const struct henge_node *node, uint64_t now_ns);
 void members_unsupported_describe(const struct henge_node *node, struct henge_condition_state *out);
 
+bool ring_unsupported_holds(const struct henge_node *node, uint64_t now_ns);
+void ring_unsupported_describe(const struct henge_node *node, struct henge_condition_state *out);
+
 #endif

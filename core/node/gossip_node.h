@@ -65,7 +65,7 @@ struct gossip_node_settings {
     uint32_t ring_points_max;
     uint32_t token_choices; /* ring.token_choices; 0: the default, see gossip_tokens.c */
     bool has_compact_rings;
-    bool has_seeds; /* in its config, so a join is to be expected */
+    bool has_seeds;    /* in its config, so a join is to be expected */
     bool tracks_paths; /* probe.reachability */
     /* The node has no readers until gossip_node_read. Views and rings are not built, but their
      * numbers and fingerprints advance as if they were. Read only by gossip_node_create. */
@@ -262,6 +262,9 @@ bool gossip_node_has_broken_paths(const struct gossip_node *node);
 
 /* Returns what the rings would be built from now. It is valid until the node changes. */
 struct ring_source gossip_node_ring_source(const struct gossip_node *node, uint64_t now_ns);
+/* Returns the name of a member that could not read this ring if it were installed, or NULL. */
+const char *gossip_node_find_outdated(const struct gossip_node *node, uint64_t version,
+                                      const void *bytes, size_t size);
 /* Installs a ring from the application or from a file, like membership_install_ring. */
 enum henge_status gossip_node_install_ring(struct gossip_node *node, uint64_t version,
                                            const void *bytes, size_t size, uint64_t now_ns);

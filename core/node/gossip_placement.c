@@ -5,6 +5,9 @@
  * the membership. That list also has a version, so that all nodes revert. */
 #include "core/node/gossip_drivers.h"
 #include "core/node/gossip_node.h"
+#include "membership/state/record_marks.h"
+#include "membership/state/table.h"
+#include "ring/spec.h"
 #include <string.h>
 
 struct ring_source gossip_node_ring_source(const struct gossip_node *node, uint64_t now_ns) {
@@ -47,6 +50,32 @@ bool gossip_placement_is_owner(void *context, const char *name) {
     return installed_members_has_owner(node->installed, name);
 }
 
+static uint32_t features_needed(const uint8_t *bytes, size_t size) {
+    return ring_spec_is_imported(bytes, size) ? HENGE_FEATURE_RING_SPEC : 0;
+}
+
+const char *gossip_node_find_outdated(const struct gossip_node *node, uint64_t version,
+                                      const void *bytes, size_t size) {
+    const struct installed_ring *held = membership_installed_ring(node->membership);
+    const struct table *table = membership_table(node->membership);
+    const uint32_t needed = features_needed(bytes, size);
+    if (needed == 0 || (held != NULL && version <= held->id.version)) {
+        return NULL;
+    }
+    /* A dead member may only be partitioned, so it counts, unless it could not read the present
+     * ring either. It must not block the ring that replaces it. */
+    const uint8_t last_status =
+        held != NULL && held->features == needed ? HENGE_SUSPECT : HENGE_DEAD;
+    for (uint32_t slot = 1; slot < table->count; slot++) {
+        const struct member *member = table_member(table, slot);
+        if (member->record != NULL && member->status <= last_status &&
+            (record_features(member->record) & needed) != needed) {
+            return member->record->name;
+        }
+    }
+    return NULL;
+}
+
 enum henge_status gossip_placement_on_ring(void *context, struct installed_ring *ring) {
     struct gossip_node *node = context;
     struct installed_members *installed;
@@ -54,6 +83,7 @@ enum henge_status gossip_placement_on_ring(void *context, struct installed_ring 
     if (status != HENGE_OK) {
         return status;
     }
+    ring->features = features_needed(ring->bytes, ring->size);
     install(node, installed);
     if (installed == NULL) { /* members may have died in the meantime */
         publication_removals_changed(&node->publication, node->now_ns);

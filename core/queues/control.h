@@ -107,6 +107,8 @@ struct control {
             size_t size;
             uint64_t version; /* on completion, that of the ring which is installed */
             bool is_managed;  /* set on completion if the node follows a managed topology */
+            char *
+                outdated_out; /* after HENGE_UNSUPPORTED, the name of a member that cannot follow it */
         } install_ring;
         struct {
             const void *bytes;

@@ -37,8 +37,15 @@ static enum henge_status evict(const struct control *control, uint64_t now_ns) {
 static enum henge_status install_ring(struct control *control, uint64_t now_ns) {
     const struct henge_node *node = control->node;
     const uint64_t version = control->install_ring.version;
-    const enum henge_status status = gossip_node_install_ring(
-        node->gossip, version, control->install_ring.bytes, control->install_ring.size, now_ns);
+    const uint8_t *bytes = control->install_ring.bytes;
+    const size_t size = control->install_ring.size;
+    const char *outdated = gossip_node_find_outdated(node->gossip, version, bytes, size);
+    if (outdated != NULL) {
+        memcpy(control->install_ring.outdated_out, outdated, strlen(outdated) + 1);
+    }
+    const enum henge_status status =
+        outdated != NULL ? HENGE_UNSUPPORTED
+                         : gossip_node_install_ring(node->gossip, version, bytes, size, now_ns);
     const struct installed_ring *ring = membership_installed_ring(node->gossip->membership);
     control->install_ring.version = ring != NULL ? ring->id.version : 0;
     control->install_ring.is_managed = node->gossip->topology != NULL;

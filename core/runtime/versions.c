@@ -6,7 +6,8 @@
 static const char *const feature_texts[] = {"broadcast",         "installed-ring", "key-rotation",
                                             "replay-protection", "health",         "handoff",
                                             "topology",          "partitions",     "expiry",
-                                            "serving",           "owner-list",     "owner-digest"};
+                                            "serving",           "owner-list",     "owner-digest",
+                                            "ring-spec"};
 enum { FEATURES = sizeof(feature_texts) / sizeof(feature_texts[0]) };
 
 const char *henge_feature_text(uint32_t feature) {

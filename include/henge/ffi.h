@@ -6,7 +6,8 @@
  * 0 or is not in its cache, it repeats the lookup with the ordinary functions.
  *
  * The result is 0 if henge_view_locate fails, or if the reader or follower is NULL. It is also 0
- * for a reader that is already in a section, or that this process has inherited through a fork.
+ * for a reader that is already in a section, or that this process has inherited through a fork,
+ * and for a key if the application hashes the keys itself (henge_ring_has_own_hash).
  * Only one thread at a time may use a reader or a follower, and a reader's node must still exist.
  *
  * The counts are `unsigned`, because some interfaces pass that type without a conversion. */

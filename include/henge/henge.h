@@ -84,6 +84,7 @@
 #include <henge/primary.h>
 #include <henge/reader.h>
 #include <henge/ring.h>
+#include <henge/ring_spec.h>
 #include <henge/routing.h>
 #include <henge/runtime.h>
 #include <henge/sessions.h>

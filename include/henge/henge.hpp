@@ -268,6 +268,12 @@ class section {
         return henge_view_ring(seen, HENGE_RING_CURRENT);
     }
 
+    /* True if the application hashes the keys itself. The lookups below then find nothing, or fail
+     * with HENGE_UNSUPPORTED, so pass view() and your hashes to the C functions instead. */
+    bool has_own_hash() const noexcept {
+        return henge_ring_has_own_hash(ring());
+    }
+
     /* Returns HENGE_NO_SLOT if the ring is empty. */
     uint32_t owner_slot(std::string_view key) const noexcept {
         return henge_ring_owner(ring(), key.data(), key.size());
@@ -285,7 +291,7 @@ class section {
     henge_route owners(std::string_view key, std::size_t count) const noexcept {
         henge_route route = {};
         const uint64_t hash = henge_ring_hash(key.data(), key.size());
-        if (henge_view_route(seen, hash, count, &route) != HENGE_OK) {
+        if (has_own_hash() || henge_view_route(seen, hash, count, &route) != HENGE_OK) {
             route.owners_count = 0;
         }
         return route;
@@ -309,14 +315,16 @@ class section {
                                          std::size_t replicas) const noexcept {
         henge_endpoint found;
         const uint64_t hash = henge_ring_hash(key.data(), key.size());
-        return henge_view_locate(seen, hash, replicas, &found) == HENGE_OK ? std::optional(found)
-                                                                           : std::nullopt;
+        return !has_own_hash() && henge_view_locate(seen, hash, replicas, &found) == HENGE_OK
+                   ? std::optional(found)
+                   : std::nullopt;
     }
     /* Finds the key's owners and pending owners, with their flags and endpoints. */
     [[nodiscard]] henge_status locate_all(std::string_view key, std::size_t replicas,
                                           henge_owners &owners_out) const noexcept {
         const uint64_t hash = henge_ring_hash(key.data(), key.size());
-        return henge_view_locate_all(seen, hash, replicas, &owners_out);
+        return has_own_hash() ? HENGE_UNSUPPORTED
+                              : henge_view_locate_all(seen, hash, replicas, &owners_out);
     }
     /* The batch lookups of henge/routing.h, for an array or vector of strings. The output must have
      * one element for each key. */
@@ -342,6 +350,9 @@ class section {
     static henge_status route_keys(const henge_view *view, const henge_key *keys, std::size_t count,
                                    std::size_t replicas, henge_route *routes_out,
                                    std::nullptr_t) noexcept {
+        if (henge_ring_has_own_hash(henge_view_ring(view, HENGE_RING_CURRENT))) {
+            return HENGE_UNSUPPORTED;
+        }
         uint64_t hashes[batch_keys] = {};
         for (std::size_t i = 0; i < count; i++) {
             hashes[i] = henge_ring_hash(keys[i].bytes, keys[i].size);

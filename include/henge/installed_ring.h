@@ -32,7 +32,8 @@
  * - A joining node uses the membership-derived ring, with version 0, until it receives the
  *   installed one. This usually takes a few milliseconds.
  *
- * See docs/ring.md for details. */
+ * henge/ring_spec.h installs explicit tokens or a table of partitions. See docs/installed-rings.md
+ * for details. */
 #ifndef HENGE_INSTALLED_RING_H
 #define HENGE_INSTALLED_RING_H
 

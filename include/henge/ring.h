@@ -78,8 +78,14 @@ struct henge_route {
  * languages can compute themselves. Any thread. [wait-free] */
 HENGE_PUBLIC uint64_t henge_ring_hash(const void *key, size_t key_bytes);
 
-/* Returns the slot of the key's first owner, or HENGE_NO_SLOT if the ring is empty. The owner may
- * be down: check henge_view_is_up, or use henge_ring_owners. [wait-free] */
+/* Returns true if the application hashes the keys itself, as an installed ring can declare
+ * (henge/ring_spec.h). henge_ring_hash would then lead to the wrong owners, so every lookup that
+ * takes a key fails. Those that take a hash trust it: if you pass them henge_ring_hash, and might
+ * run in such a cluster, check this first. [wait-free] */
+HENGE_PUBLIC bool henge_ring_has_own_hash(const struct henge_ring *ring);
+
+/* Returns the slot of the key's first owner, or HENGE_NO_SLOT if the ring is empty or has its own
+ * hash. The owner may be down: check henge_view_is_up, or use henge_ring_owners. [wait-free] */
 HENGE_PUBLIC uint32_t henge_ring_owner(const struct henge_ring *ring, const void *key,
                                        size_t key_bytes);
 /* Like henge_ring_owner, for a precomputed hash. [wait-free] */
@@ -183,13 +189,14 @@ HENGE_PUBLIC uint64_t henge_ring_version(const struct henge_ring *ring);
 HENGE_PUBLIC size_t henge_ring_members_count(const struct henge_ring *ring);
 /* Returns the number of virtual nodes, which is also the number of ranges. [wait-free] */
 HENGE_PUBLIC size_t henge_ring_points_count(const struct henge_ring *ring);
-/* Returns the number of partitions, or 0 if the ring places keys by tokens. Only a managed topology
- * has partitions (henge/topology.h). Their number is a power of two that grows with the cluster,
- * and a hash belongs to the partition that its top bits select.
+/* Returns the number of partitions, or 0 if the ring places keys by tokens. A managed topology
+ * (henge/topology.h) or an installed table (henge/ring_spec.h) can have partitions. Their number is
+ * a power of two, and a hash belongs to the partition that its top bits select.
  *
  * All functions in this file work on such a ring. Each run of adjacent partitions with the same
  * owners counts as one range and one point. Owners beyond the topology's number of replicas are
- * those of the following ranges, regardless of their zones. [wait-free] */
+ * those of the following ranges, regardless of their zones, whereas an installed table has none
+ * beyond those that it lists. [wait-free] */
 HENGE_PUBLIC uint32_t henge_ring_partitions(const struct henge_ring *ring);
 
 /* Returns the fraction of the hash space (0..1) whose first owner is the slot. O(points). */

@@ -83,7 +83,13 @@ struct henge_key {
  *
  * It writes one endpoint for each of the `count` keys, and their hashes unless `hashes_out` is
  * NULL. If a key has no owner that is up, or the ring is empty, the endpoint has ID 0 and the slot
- * HENGE_NO_SLOT. Fails only with HENGE_INVALID, and then writes nothing. [wait-free] */
+ * HENGE_NO_SLOT. If it fails, it writes nothing:
+ *
+ *   HENGE_INVALID      As for henge_view_locate.
+ *   HENGE_UNSUPPORTED  The application hashes the keys itself (henge_ring_has_own_hash), so pass
+ *                      their hashes to henge_view_locate_many.
+ *
+ * [wait-free] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_view_locate_keys(const struct henge_view *view, const struct henge_key *keys, size_t count,
                        size_t replicas, struct henge_endpoint *endpoints_out, uint64_t *hashes_out);
@@ -126,7 +132,7 @@ henge_view_locate_all(const struct henge_view *view, uint64_t hash, size_t repli
 
 /* Batch form of henge_ring_hash and henge_view_locate_all. It writes one result for each of the
  * `count` keys, and their hashes unless `hashes_out` is NULL. If it fails, it writes nothing.
- * [wait-free] */
+ * HENGE_UNSUPPORTED means that the application hashes the keys itself. [wait-free] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_view_locate_all_keys(const struct henge_view *view, const struct henge_key *keys,
                            size_t count, size_t replicas, struct henge_owners *owners_out,

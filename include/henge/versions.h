@@ -31,11 +31,12 @@ enum henge_feature {
     HENGE_FEATURE_HEALTH = 1 << 4,            /* henge/health.h */
     HENGE_FEATURE_HANDOFF = 1 << 5,  /* henge/transfers.h deletes only after a confirmed handoff */
     HENGE_FEATURE_TOPOLOGY = 1 << 6, /* follows a managed topology: henge/primary.h */
-    HENGE_FEATURE_PARTITIONS = 1 << 7,   /* follows one with HENGE_PLACEMENT_PARTITIONS */
-    HENGE_FEATURE_EXPIRY = 1 << 8,       /* follows one in which keys expire: henge/replica.h */
-    HENGE_FEATURE_SERVING = 1 << 9,      /* skips members that are not serving: henge/health.h */
-    HENGE_FEATURE_OWNER_LIST = 1 << 10,  /* passes on missing owners: henge/conditions.h */
-    HENGE_FEATURE_OWNER_DIGEST = 1 << 11 /* keeps comparing them with those of its peers */
+    HENGE_FEATURE_PARTITIONS = 1 << 7,    /* follows one with HENGE_PLACEMENT_PARTITIONS */
+    HENGE_FEATURE_EXPIRY = 1 << 8,        /* follows one in which keys expire: henge/replica.h */
+    HENGE_FEATURE_SERVING = 1 << 9,       /* skips members that are not serving: henge/health.h */
+    HENGE_FEATURE_OWNER_LIST = 1 << 10,   /* passes on missing owners: henge/conditions.h */
+    HENGE_FEATURE_OWNER_DIGEST = 1 << 11, /* keeps comparing them with those of its peers */
+    HENGE_FEATURE_RING_SPEC = 1 << 12     /* follows any installed ring: henge/ring_spec.h */
 };
 
 struct henge_version {

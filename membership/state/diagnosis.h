@@ -59,6 +59,7 @@ enum { REFUSALS_KEPT = 16 };
 struct refusals {
     uint32_t count;
     char name[HENGE_NAME_BYTES], release[RELEASE_TEXT_BYTES]; /* of the last one */
+    bool is_for_ring; /* its release is supported, but cannot read the installed ring */
     struct refused_process {
         uint64_t name_hash, generation;
     } latest[REFUSALS_KEPT]; /* circular */

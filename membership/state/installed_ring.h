@@ -23,6 +23,7 @@ struct ring_id {
 struct installed_ring {
     struct ring_id id;
     uint32_t references;
+    uint32_t features; /* that a joiner needs to read it; the owner of the rings sets them */
     size_t size;
     uint8_t bytes[];
 };

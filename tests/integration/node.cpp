@@ -54,6 +54,30 @@ static bool routes_computed_keys(const henge::node &node) {
     return true;
 }
 
+static bool refuses_keys_of_another_hash(const henge::node &node) {
+    henge_ring_member member = {};
+    member.size_bytes = sizeof(member);
+    member.name = "alone";
+    const uint16_t table[] = {0};
+    henge_ring_spec spec = {};
+    spec.size_bytes = sizeof(spec);
+    spec.members = &member;
+    spec.members_count = spec.partitions = spec.replicas = 1;
+    spec.table = table;
+    spec.has_own_hash = true;
+    henge::require(henge_node_install_ring_spec(node.get(), 1, &spec, nullptr, 0), "install");
+    henge::reader reader(node, "main");
+    const henge::section now(reader);
+    const char *const keys[] = {"cart:9"};
+    henge_owners owners;
+    henge_route route;
+    return now.has_own_hash() && !now.owner("cart:9") && !now.locate("cart:9", 1) &&
+           now.owners("cart:9", 1).owners_count == 0 &&
+           now.locate_all("cart:9", 1, owners) == HENGE_UNSUPPORTED &&
+           now.locate_all_many(keys, 1, &owners) == HENGE_UNSUPPORTED &&
+           now.route_many(keys, 1, &route) == HENGE_UNSUPPORTED;
+}
+
 int main() try {
     henge::config config;
     config.set("name", "alone").set("bind", "127.0.0.1:0").set("insecure", "yes");
@@ -66,6 +90,9 @@ int main() try {
     }
     if (!routes_computed_keys(node)) {
         throw std::runtime_error("route_many hashes computed keys wrongly");
+    }
+    if (!refuses_keys_of_another_hash(node)) {
+        throw std::runtime_error("a key is looked up although the application hashes them");
     }
     if (node.prepare_restart(0) || !node.prepare_restart(60000)) {
         throw std::runtime_error("prepare_restart does not report whether it has waited");

@@ -152,7 +152,6 @@ uint64_t topology_record_table_hash(const struct topology_record *record,
 bool topology_record_partitions(struct memory *memory, const struct topology_record *record,
                                 enum henge_ring_which which, const uint16_t *slots,
                                 struct ring_partitions *partitions_out);
-void topology_partitions_release(struct memory *memory, struct ring_partitions *partitions);
 /* Returns the number of virtual nodes in the larger ring. Partitions count as none. */
 uint64_t topology_record_points(const struct topology_record *record);
 /* The member as it appears in one of the rings, with slot 0. Its weight is 0 if it is not in that

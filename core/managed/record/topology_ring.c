@@ -85,12 +85,6 @@ bool topology_record_partitions(struct memory *memory, const struct topology_rec
     return owners != NULL;
 }
 
-void topology_partitions_release(struct memory *memory, struct ring_partitions *partitions) {
-    memory_release(memory, partitions->slots,
-                   (size_t)partitions->count * partitions->width * sizeof(*partitions->slots),
-                   HENGE_MEMORY_RING);
-}
-
 struct henge_ring *topology_record_ring(struct memory *memory, const struct topology_record *record,
                                         const uint8_t salt[16], enum henge_ring_which which) {
     const size_t members_bytes = record->members_count * sizeof(struct ring_member);
@@ -113,7 +107,7 @@ struct henge_ring *topology_record_ring(struct memory *memory, const struct topo
     if (topology_record_partitions(memory, record, which, NULL, &partitions)) {
         parameters.partitions = partitions.count != 0 ? &partitions : NULL;
         status = ring_build(memory, &parameters, members, count, &ring);
-        topology_partitions_release(memory, &partitions);
+        ring_partitions_release(memory, &partitions);
     }
     memory_release(memory, members, members_bytes, HENGE_MEMORY_RING);
     return status == HENGE_OK ? ring : NULL;

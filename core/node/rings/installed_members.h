@@ -21,6 +21,9 @@ struct installed_members {
     uint16_t *next_weights;
     uint64_t rings_hash;
     struct ring_partitions partitions[2]; /* by enum henge_ring_which; a count of 0 means tokens */
+    /* Only for an installed ring: see ring/spec.h. */
+    const char *table_role; /* the one role of all owners in its tables, or NULL */
+    bool is_imported, has_own_hash;
 };
 
 /* Decodes an installed ring, and returns one reference. An empty list yields HENGE_OK and NULL. */
@@ -45,6 +48,13 @@ static inline bool installed_member_is_owner(const struct ring_member *member) {
 
 /* Returns whether the member with this name owns keys in the current ring. O(log members). */
 bool installed_members_has_owner(const struct installed_members *installed, const char *name);
+
+/* Returns the table of one of the two rings of `role`, or NULL if that has tokens. An installed
+ * table is also that of a role which all of its owners have, and the rings of other roles are
+ * empty. Under a managed topology, the rings of roles keep their tokens. */
+const struct ring_partitions *installed_members_table(const struct installed_members *installed,
+                                                      enum henge_ring_which which,
+                                                      const char *role);
 
 /* Returns the member at `index` as it appears in one of the two rings of `role`, or of all roles if
  * that is NULL. Returns false if it is not in that ring. */

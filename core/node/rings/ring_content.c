@@ -129,15 +129,16 @@ static void members_add(const struct ring_source *source, const struct live_sums
     }
 }
 
-/* The partitions are those of all members, so the ring of a role keeps its tokens. */
 struct ring_parameters ring_content_parameters(const struct ring_source *source,
                                                const struct ring_content *content,
                                                uint64_t version) {
     struct ring_parameters parameters = source->parameters;
     parameters.version = version;
-    if (source->installed != NULL && content->role == NULL &&
-        source->installed->partitions[content->which].count != 0) {
-        parameters.partitions = &source->installed->partitions[content->which];
+    if (source->installed != NULL) {
+        parameters.partitions =
+            installed_members_table(source->installed, content->which, content->role);
+        parameters.is_imported = source->installed->is_imported;
+        parameters.has_own_hash = source->installed->has_own_hash;
     }
     return parameters;
 }

@@ -291,11 +291,14 @@ static bool claims_vacated_place(const struct join_request *request) {
 }
 
 static void decide(struct join *join, struct node_state *state, bool can_stream,
-                   uint64_t ring_parameters, struct join_request *request) {
+                   uint64_t ring_parameters, uint32_t features, struct join_request *request) {
     const struct member *own = member_own(state);
     const bool has_left = own->status == HENGE_LEFT;
     struct wire_join_reply *reply = &request->reply;
-    if (!boot_id_is_supported(request->fields.boot_id)) {
+    struct henge_version version;
+    if (!boot_id_is_supported(request->fields.boot_id) ||
+        (features != 0 && (!boot_id_version(request->fields.boot_id, &version) ||
+                           (version.features & features) != features))) {
         reply->result = JOIN_REFUSED_RELEASE;
     } else if (ring_parameters != state->settings.ring_parameters && !MUTANT(LABEL_IGNORED)) {
         reply->result = JOIN_REFUSED_RING;
@@ -318,7 +321,7 @@ static void decide(struct join *join, struct node_state *state, bool can_stream,
 }
 
 bool join_request_get(struct join *join, struct node_state *state,
-                      struct incoming_message *incoming, bool can_stream,
+                      struct incoming_message *incoming, bool can_stream, uint32_t features,
                       struct join_request *request_out) {
     const struct update *joiner = &request_out->joiner;
     const uint8_t *own_boot_id = record_boot_id(member_own(state)->record);
@@ -342,7 +345,7 @@ bool join_request_get(struct join *join, struct node_state *state,
     }
     request_out->reply = (struct wire_join_reply){.request_id = join_message.request_id};
     request_out->is_admitted = false;
-    decide(join, state, can_stream, join_message.ring_parameters, request_out);
+    decide(join, state, can_stream, join_message.ring_parameters, features, request_out);
     return true;
 }
 

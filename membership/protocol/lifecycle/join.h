@@ -77,9 +77,10 @@ struct join_request {
 };
 
 /* Decodes a JOIN and prepares the reply. `can_stream` is set if the table could be sent over a
- * stream. Returns false if the JOIN is malformed or must not be answered. */
+ * stream. A joiner must have the `features`. Returns false if the JOIN is malformed or must not
+ * be answered. */
 bool join_request_get(struct join *join, struct node_state *state,
-                      struct incoming_message *incoming, bool can_stream,
+                      struct incoming_message *incoming, bool can_stream, uint32_t features,
                       struct join_request *request_out);
 /* Changes the reply because merge_update has rejected the joiner. */
 void join_request_refuse(const struct node_state *state, struct join_request *request);

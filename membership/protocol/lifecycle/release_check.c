@@ -36,6 +36,7 @@ void release_check_refused(struct release_check *check, const struct node_state 
         (struct refused_process){header->source_name_hash, header->source_generation};
     (void)snprintf(refusals->name, sizeof(refusals->name), "%.*s", joiner->name_bytes,
                    joiner->name);
+    refusals->is_for_ring = boot_id_is_supported(joiner->boot_id);
     boot_id_release_text(joiner->boot_id, refusals->release);
 }
 

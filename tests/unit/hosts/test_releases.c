@@ -10,9 +10,10 @@ enum { OLD = 5, FILE_BYTES = 1 << 14 };
 
 TestSuite(releases, .init = operator_begin, .fini = operator_end, .timeout = 60);
 
-/* The host runs today's code, but advertises what 0.7.0 does. */
-static void start_old(void) {
-    const struct henge_version old = {.minor = 7, .features = 2 * HENGE_FEATURE_OWNER_DIGEST - 1};
+/* The host runs today's code, but advertises what that release does. */
+static void start_release(uint8_t minor) {
+    const struct henge_version old = {.minor = minor,
+                                      .features = 2 * HENGE_FEATURE_OWNER_DIGEST - 1};
     configure(HOST(OLD), "data_dir", "");
     cr_assert_eq(host_start(OLD), HENGE_OK);
     struct membership *membership = hosts[OLD].node->gossip->membership;
@@ -22,6 +23,10 @@ static void start_old(void) {
     record_fields_of(member_own(state)->record, &fields);
     boot_id_mark(fields.boot_id, &old);
     merge_self(state, &liveness, record_pool_get(state->record_pool, &fields));
+}
+
+static void start_old(void) {
+    start_release(7);
 }
 
 /* As if it had come through a seed of 0.8.0. */
@@ -178,4 +183,56 @@ Test(releases, only_the_older_member_may_stop_until_it_is_upgraded) {
     settle();
     cr_assert_eq(check_stop("h1", reason), HENGE_STOP_SAFE, "%s", reason);
     cr_assert_not(has(0, "members_unsupported"));
+}
+
+/* Installs a ring in which h0 owns everything. */
+static enum henge_status install(uint64_t version, bool has_own_hash,
+                                 char reason[HENGE_REASON_BYTES]) {
+    const struct henge_ring_member member = {.size_bytes = sizeof(member),
+                                             .name = "h0",
+                                             .vnodes = 1,
+                                             .weight = 1,
+                                             .ring_state = HENGE_RING_ACTIVE};
+    const struct henge_ring_spec spec = {.size_bytes = sizeof(spec),
+                                         .members = &member,
+                                         .members_count = 1,
+                                         .has_own_hash = has_own_hash};
+    return henge_node_install_ring_spec(hosts[0].node, version, &spec, reason, HENGE_REASON_BYTES);
+}
+
+Test(releases, a_router_of_0_8_blocks_an_imported_ring_until_it_is_evicted) {
+    char reason[HENGE_REASON_BYTES];
+    configure(HOST(OLD), "weight", "0");
+    form(HOSTS(0, 2));
+    start_release(8);
+    join(OLD, 0);
+    settle();
+    cr_assert_eq(install(1, true, reason), HENGE_UNSUPPORTED);
+    cr_assert_not_null(strstr(reason, "h5 does not support"), "%s", reason);
+    cr_assert_eq(install(1, false, reason), HENGE_OK);
+    crash(HOST(OLD));
+    run(20 * SECOND);
+    cr_assert_eq(install(2, true, reason), HENGE_UNSUPPORTED);
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h5"), HENGE_OK);
+    cr_assert_eq(install(2, true, reason), HENGE_OK, "%s", reason);
+}
+
+Test(releases, an_imported_ring_keeps_0_8_out_or_names_it) {
+    char reason[HENGE_REASON_BYTES];
+    form(HOSTS(0, 2));
+    cr_assert_eq(install(1, true, reason), HENGE_OK);
+    settle();
+    start_release(8);
+    cr_assert_eq(host_join(OLD, 1, HOSTS_WAIT_MS), HENGE_REFUSED);
+    cr_assert(has_logged(1, "henge 0.8.0, which cannot follow the installed ring"));
+    cr_assert_not(has(0, "ring_unsupported"));
+    host_stop(OLD);
+    start_release(8);
+    join(0, OLD);
+    settle();
+    cr_assert(has(1, "ring_unsupported") && has_logged(1, "h5 runs a release that ignores"));
+    crash(HOST(OLD));
+    settle();
+    cr_assert_not(has(1, "ring_unsupported"));
+    cr_assert_eq(install(2, true, reason), HENGE_OK, "a dead member blocks no repair");
 }

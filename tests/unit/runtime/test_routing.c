@@ -2,10 +2,12 @@
  * and an endpoint's ID must change exactly when a connection to it becomes invalid. */
 #include "henge/routing.h"
 #include "core/node/views/view_locate.h"
+#include "henge/ffi.h"
 #include "ring/member_list.h"
 #include "ring/nearby_table.h"
 #include "tests/support/tier.h"
 #include "tests/unit/runtime/followed_view.h"
+#include "tests/unit/runtime/installed_table.h"
 #include "tests/unit/runtime/topology_world.h"
 #include <criterion/criterion.h>
 #include <string.h>
@@ -334,6 +336,65 @@ static void place_by_installing(struct topology_record *roster) {
                               0) == HENGE_OK);
     REQUIRE(gossip_node_install_ring(world.node, 1, list, size, world.now_ns) == HENGE_OK);
     memory_release(&world.memory, list, size, HENGE_MEMORY_RING);
+}
+
+Test(routing, an_imported_table_of_any_width_on_a_node_and_a_follower) {
+    for (seed = 0; seed < 20; seed++) {
+        draws = random_of_seed(seed);
+        world_begin();
+        followed_begin();
+        install_table(1 + (uint32_t)seed % 5, 1 + (uint32_t)seed % 4, false, NULL);
+        publish();
+        check_view(view());
+        followed_check(view());
+        check_view(followed_view());
+        struct henge_owners found;
+        REQUIRE(henge_view_locate_all(followed_view(), 0, 8, &found) == HENGE_OK);
+        REQUIRE(found.owners_count == 1 + seed % 5 && found.pending_count == 1);
+        followed_end();
+        world_end();
+    }
+}
+
+Test(endpoint, every_lookup_of_a_key_fails_if_the_application_hashes_them) {
+    const struct henge_key key = {"key", 3};
+    struct henge_endpoint endpoint;
+    struct henge_owners owners;
+    uint64_t id;
+    followed_begin();
+    install_table(3, 3, true, NULL);
+    publish();
+    followed_write(view());
+    (void)followed_refresh();
+    const struct henge_view *const views[] = {view(), followed_view()};
+    for (size_t i = 0; i < 2; i++) {
+        const struct henge_view *of = views[i];
+        cr_expect_eq(henge_view_locate_keys(of, &key, 1, 3, &endpoint, NULL), HENGE_UNSUPPORTED);
+        cr_expect_eq(henge_view_locate_all_keys(of, &key, 1, 3, &owners, NULL), HENGE_UNSUPPORTED);
+        cr_expect_eq(henge_ring_owner(henge_view_ring(of, HENGE_RING_NEXT), "key", 3),
+                     HENGE_NO_SLOT);
+        cr_expect_eq(henge_view_locate(of, 0, 3, &endpoint), HENGE_OK);
+    }
+    cr_expect_eq(henge_follower_locate_key(followed.follower, "key", 3, 3), 0);
+    cr_expect_eq(
+        henge_follower_locate_keys(followed.follower, "key", 3, (unsigned[]){3}, 1, 3, &id, NULL),
+        0);
+    cr_expect_eq(henge_follower_locate_hash(followed.follower, 0, 3), endpoint.id);
+    followed_end();
+}
+
+Test(routing, an_imported_table_is_the_ring_of_its_owners_role_and_of_no_other) {
+    const struct record_fields self = fields_of("self", GENERATION, 1000);
+    struct gossip_node_settings settings = world_settings(&self);
+    settings.ring_roles = "store,cache";
+    world_begin_as(&settings);
+    install_table(2, 3, false, "store");
+    publish();
+    cr_expect_eq(henge_view_rings_fingerprint(view(), "store"),
+                 henge_view_rings_fingerprint(view(), NULL));
+    cr_expect_eq(
+        henge_ring_members_count(henge_view_ring_of_role(view(), "cache", HENGE_RING_CURRENT)), 0);
+    world_end();
 }
 
 static void place_by_tokens(struct topology_record *roster) {

@@ -136,7 +136,7 @@ static struct henge_ring *ring_create(struct henge_topology *topology,
     const enum henge_status status =
         ring_build(&topology->memory, &parameters, members, count, &ring);
     ASSERT(has_memory && status == HENGE_OK);
-    topology_partitions_release(&topology->memory, &partitions);
+    ring_partitions_release(&topology->memory, &partitions);
     return ring;
 }
 

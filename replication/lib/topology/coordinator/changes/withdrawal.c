@@ -79,7 +79,7 @@ static bool are_joiners_needed(const struct withdrawal *withdrawal, struct memor
             states[i] = is_absent ? OWNER_ABSENT : OWNER_SERVING;
         }
         are_needed = lacks_quorum(withdrawal, record, states, &table);
-        topology_partitions_release(memory, &table);
+        ring_partitions_release(memory, &table);
     }
     memory_release(memory, states, record->members_count, HENGE_MEMORY_RING);
     return are_needed;

@@ -85,7 +85,11 @@ static enum henge_status follow_installed(struct draft *draft) {
     enum henge_status status = member_list_read(survey->memory, survey->cluster->installed,
                                                 survey->cluster->installed_bytes, &listed, &count);
     if (status != HENGE_OK) {
-        return draft_refuse(draft, status, "the installed ring cannot be read");
+        return draft_refuse(
+            draft, status,
+            status == HENGE_UNSUPPORTED
+                ? "the installed ring has explicit tokens, a table or its own hash, which a managed topology cannot keep"
+                : "the installed ring cannot be read");
     }
     for (uint32_t i = 0; i < count && status == HENGE_OK; i++) {
         const struct ring_member *from = &listed[i];
