@@ -170,7 +170,13 @@ struct henge_transfers_options {
      * A copier (henge/copier.h) sees to the first two, and henge_transfers_view_has is false for
      * all keys concerned. docs/caches.md is the guide. */
     bool is_expendable;
-    uint8_t reserved[7]; /* 0 */
+    /* The engine places its keys by its own hash instead of henge_ring_hash. The store refuses an
+     * installed ring that says otherwise (henge/ring_spec.h), or whose table has fewer owners than
+     * `replicas`. Until another ring is installed, it then has no complete range, no majority and
+     * no events, and raises the condition transfers_refused. data_dir remembers this option, so
+     * changing it fails with HENGE_CONFLICT unless is_empty is set. */
+    bool has_own_hash;
+    uint8_t reserved[6]; /* 0 */
 };
 
 enum henge_transfer_event_type {

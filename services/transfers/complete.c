@@ -214,7 +214,8 @@ static bool is_still_complete(const struct henge_transfers *transfers,
     if (MUTANT(UNPOLLED_RINGS_IGNORED)) {
         return true;
     }
-    if (view->absences > basis->absences || version > basis->ring_version + 1) {
+    if (key_hash_refuses_ring(&transfers->key_hash) || view->absences > basis->absences ||
+        version > basis->ring_version + 1) {
         return false;
     }
     return has_same_rings(transfers, view, basis) ||

@@ -6,6 +6,7 @@
  *     an ACTIVE member   deletes a range that it does not own keep_ms after they have fetched it
  *
  * Neither of the last two happens if the next ring cannot spare the member (departure.c). */
+#include "services/transfers/key_hash.h"
 #include "services/transfers/transfers_internal.h"
 
 /* An event can come before the view that shows the change. */
@@ -333,6 +334,13 @@ enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64
     uint32_t rings_released = 0;
     if (read_events(transfers, &had_events) == HENGE_STOPPED) {
         return HENGE_STOPPED;
+    }
+    if (!key_hash_accepts_view(transfers)) {
+        transfers->progress.may_fetch = false;
+        release_stop_deleting(&transfers->release);
+        roster_publish_majority(transfers);
+        *next_ns_out = now_ns + RECHECK_NS;
+        return HENGE_OK;
     }
     atomic_store_explicit(&transfers->link->has_polled, true, memory_order_relaxed);
     transfers->now_ns = now_ns > transfers->now_ns ? now_ns : transfers->now_ns;

@@ -483,6 +483,7 @@ bool roster_reaches_owners(const struct henge_transfers *transfers) {
 void roster_publish_majority(struct henge_transfers *transfers) {
     const bool has_majority = (belongs_to_store(transfers) || is_in_memory(transfers)) &&
                               !transfers->creation.is_blank && !transfers->creation.is_outranked &&
+                              !key_hash_refuses_ring(&transfers->key_hash) &&
                               transfers->roster.reaches_holders && roster_reaches_owners(transfers);
     /* Relaxed: nothing else is read through it. Other threads keep the line cached. */
     if (sees_majority(transfers) != has_majority) {

@@ -12,6 +12,7 @@
 #include "services/transfers/state_log.h"
 #include "henge/reader.h"
 #include "henge/transfers.h"
+#include <stdatomic.h>
 
 enum { CANDIDATES_MAX = 16, INQUIRIES_MAX = 64 };
 
@@ -325,6 +326,17 @@ struct progress {
     bool may_fetch;
 };
 
+/* key_hash.c */
+struct key_hash {
+    bool is_own; /* has_own_hash */
+    /* Any thread may read it. Relaxed, because nothing else is read through it. */
+    _Atomic bool refuses_ring;
+};
+
+static inline bool key_hash_refuses_ring(const struct key_hash *hash) {
+    return atomic_load_explicit(&hash->refuses_ring, memory_order_relaxed);
+}
+
 struct henge_transfers {
     /* transfers.c: these fields are constant once henge_transfers_create has returned. */
     struct memory memory;
@@ -358,6 +370,7 @@ struct henge_transfers {
     struct roster roster;
     struct creation creation;
     struct standby standby;
+    struct key_hash key_hash;
     struct inquiries inquiries;
     struct fetches fetches;
     struct disk_check admission;

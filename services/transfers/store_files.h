@@ -4,6 +4,7 @@
  *     NAME.store-ID.rings     whether that has every ring: core/storage/ring_tally.h
  *     NAME.store-ID.counter   with has_quorum_writes: disk_counter.c
  *     NAME.store-ID.previous  and .replaced: the files of an earlier database (database.c)
+ *     NAME.store-ID.own-hash  with has_own_hash: key_hash.c
  *     stores.lock             shared by the stores of one node: directory.c
  *
  * ID is eight hexadecimal digits, a hash of the store's role and name. Any thread. */

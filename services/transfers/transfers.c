@@ -25,6 +25,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "core/events/subscriptions.h"
+#include "services/transfers/key_hash.h"
 #include "services/transfers/transfers_internal.h"
 #include "henge/events.h"
 #include <stdlib.h>
@@ -175,6 +176,9 @@ static enum henge_status open(struct henge_transfers *transfers,
     }
     if (status == HENGE_OK) {
         status = attach(transfers, options);
+    }
+    if (status == HENGE_OK) {
+        status = key_hash_begin(transfers, options);
     }
     if (status == HENGE_OK) {
         status = database_check(transfers, options);

@@ -1,5 +1,5 @@
 henge_unit_test(test_new_zone TIER ci
-    SOURCES test_new_zone.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
+    SOURCES test_key_hash.c test_new_zone.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK transfers simulation)
 henge_unit_test(test_transfers TIER quick SANITIZED long
     SOURCES test_calls.c test_guarantees.c test_health.c test_objects.c test_old_programs.c
