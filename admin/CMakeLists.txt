@@ -31,7 +31,8 @@ henge_tool_parts(tools_common
     common/quantities.c common/sibling.c common/topology_words.c
     common/utf8.c control/path.c control/protocol.c ../base/parent_only.c)
 henge_tool_parts(control_client control/client.c)
-henge_tool_parts(ring_plan json/ring_load.c json/ring_plan.c)
+henge_tool_parts(ring_plan json/ring_load.c json/ring_plan.c json/table_plan.c
+    ring_file/read.c ring_file/words.c ring_file/write.c)
 henge_tool_parts(admin_log support/log.c)
 henge_tool_parts(admin_settings
     settings/handler_options.c settings/option.c settings/option_origin.c)
@@ -48,7 +49,7 @@ henge_tool_parts(admin_requests
     requests/config_request.c requests/down_sample.c requests/key_requests.c requests/messages.c
     requests/metrics_text.c requests/reload.c requests/remote.c
     requests/requests.c requests/gossip_stop.c requests/stop_request.c
-    requests/member_stores.c
+    requests/member_stores.c requests/ring_requests.c
     requests/transfers_drain.c requests/transfers_give_up.c
     requests/transfers_init.c requests/transfers_metric.c support/callback.c)
 henge_without_replication(admin_requests requests/hooks_absent.c)

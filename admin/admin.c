@@ -59,10 +59,11 @@ static enum henge_status settings_read(const struct henge_admin_options *options
         if (given == NULL) {
             admin_origin_note(settings, row->key, FROM_ENVIRONMENT);
         }
-        is_wanted |=
-            strcmp(row->key, "remote") == 0
-                ? settings->remote != REMOTE_NONE
-                : strcmp(row->key, "handler_timeout_ms") != 0 && strcmp(row->key, "http_keys") != 0;
+        is_wanted |= strcmp(row->key, "remote") == 0
+                         ? settings->remote != REMOTE_NONE
+                         : strcmp(row->key, "handler_timeout_ms") != 0 &&
+                               strcmp(row->key, "http_keys") != 0 &&
+                               strcmp(row->key, "http_ring") != 0;
     }
     return is_wanted ? HENGE_OK : HENGE_EMPTY;
 }

@@ -127,16 +127,27 @@ static void output_send(struct control_connection *client, uint64_t now_ms) {
     }
 }
 
+size_t control_connection_request_limit(const struct control_connection *client) {
+    const size_t bytes = strlen(CONTROL_LONG_REQUEST);
+    return client->input_bytes >= bytes && memcmp(client->input, CONTROL_LONG_REQUEST, bytes) == 0
+               ? CONTROL_REPLY_BYTES_MAX
+               : CONTROL_REQUEST_BYTES_MAX;
+}
+
 /* Reads once. True when the request is complete: a newline, or the peer has shut down writing. */
 static bool input_read(struct control_connection *client) {
-    if (client->input == NULL) {
-        client->input = malloc(CONTROL_REQUEST_BYTES_MAX);
-        if (client->input == NULL) {
+    if (client->input_bytes == client->input_size) {
+        const size_t size =
+            client->input == NULL ? CONTROL_REQUEST_BYTES_MAX : 2 * client->input_size;
+        char *input = realloc(client->input, size);
+        if (input == NULL) {
             control_connection_close(client);
             return false;
         }
+        client->input = input;
+        client->input_size = size;
     }
-    size_t available = CONTROL_REQUEST_BYTES_MAX - client->input_bytes;
+    size_t available = client->input_size - client->input_bytes;
     char *at = client->input + client->input_bytes;
     ssize_t got = recv(client->fd, at, available, 0);
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) {
@@ -153,7 +164,7 @@ static bool input_read(struct control_connection *client) {
         return true;
     }
     client->input_bytes += (size_t)got;
-    client->is_oversized = client->input_bytes == CONTROL_REQUEST_BYTES_MAX;
+    client->is_oversized = client->input_bytes == control_connection_request_limit(client);
     return got == 0 || client->is_oversized;
 }
 
@@ -174,7 +185,7 @@ bool control_connection_turn(struct control_connection *client, short revents, u
 void control_connection_forget_request(struct control_connection *client) {
     free(client->input);
     client->input = NULL;
-    client->input_bytes = 0;
+    client->input_bytes = client->input_size = 0;
 }
 
 void control_connection_wait(struct control_connection *client) {

@@ -21,7 +21,7 @@ struct control_connection {
     uint64_t deadline_ms; /* when it is closed; UINT64_MAX: never */
     uint64_t active_ms;   /* when it was accepted, or last sent something */
     char *input;
-    size_t input_bytes;
+    size_t input_bytes, input_size;
     bool is_oversized;
     char *output; /* bytes output_begin .. output_end are unsent */
     size_t output_begin, output_end, output_size;
@@ -43,6 +43,8 @@ short control_connection_events(const struct control_connection *client);
  * it or the reply is sent. True when `input` holds a complete request. */
 bool control_connection_turn(struct control_connection *client, short revents, uint64_t now_ms);
 
+/* Returns how long the request that is being read may be. */
+size_t control_connection_request_limit(const struct control_connection *client);
 /* Frees the request's buffer. */
 void control_connection_forget_request(struct control_connection *client);
 /* The reply comes later: no deadline until then. */

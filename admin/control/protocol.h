@@ -14,12 +14,13 @@
  *
  *     members                                 what `henge members --json` prints
  *     info        [brief true]                brief: without the topology and the application
- *     lookup      key, [count 1..8], [explain true]
+ *     lookup      key or hash, [count 1..8], [explain true]
  *                 [all_replicas true]         a topology's or a store's replicas replace count
  *     ring        [ranges true], [saved true] saved: the bytes of henge_ring_save in hexadecimal;
  *                                             left out if the reply would be too long
  *                 [placement_of member]       see admin/json/ring_report.h
  *     plan        [count], [add], [remove], [weights]: see admin/json/ring_plan.h
+ *     ring check, ring install, ring export, ring download: see admin/requests/ring_requests.h
  *     events      [count], [follow true]      the last ones. follow: {"ok":true,"following":true}
  *                                             first, then one event per line until the client
  *                                             closes the connection
@@ -56,6 +57,9 @@
 #define ADMIN_CONTROL_PROTOCOL_H
 
 #include <jansson.h>
+
+/* A request that starts like this may carry a ring file, and may be as long as a reply. */
+#define CONTROL_LONG_REQUEST "{\"verb\": \"ring "
 
 /* Limits. Reaching one is not an error; server.h describes what happens then. */
 enum {

@@ -275,8 +275,8 @@ static void request_handle(struct control_server *server, struct control_connect
     json_t *reply = NULL;
     enum control_next next = CONTROL_ANSWER;
     if (client->is_oversized) {
-        reply = control_error("a limit is reached", "the request is longer than %d bytes",
-                              CONTROL_REQUEST_BYTES_MAX);
+        reply = control_error("a limit is reached", "the request is longer than %zu bytes",
+                              control_connection_request_limit(client));
     } else if (!json_is_object(request)) {
         reply = control_error("invalid", "the request is not a JSON object: %s",
                               request == NULL ? error.text : "it is another JSON type");

@@ -97,6 +97,15 @@ void ring_load_release(struct ring_load *load) {
     *load = (struct ring_load){.fullest = HENGE_NO_SLOT};
 }
 
+json_t *ring_load_weights(const struct henge_ring_member *members, size_t count) {
+    json_t *weights = json_object();
+    for (size_t i = 0; i < count; i++) {
+        (void)json_object_set_new_nocheck(weights, members[i].name,
+                                          json_integer(members[i].weight));
+    }
+    return weights;
+}
+
 struct slot_load ring_load_of(const struct ring_load *load, uint32_t slot) {
     return slot < load->slots ? load->by_slot[slot] : (struct slot_load){0};
 }
@@ -179,4 +188,16 @@ void ring_load_put_balance(json_t *object, const struct ring_load *load, const c
     json_put_text(object, "replica_fullest", name != NULL ? name : "");
     json_put_text(object, "replica_cause", cause);
     json_put_text(object, "replica_note", note);
+}
+
+void ring_load_put_moves(json_t *object, const struct henge_ring *from, const struct henge_ring *to,
+                         size_t owners) {
+    struct henge_ring_diff_sum primaries, lists;
+    if (henge_ring_diff(from, to, 1, NULL, 0, &primaries) == HENGE_OK &&
+        henge_ring_diff(from, to, owners, NULL, 0, &lists) == HENGE_OK) {
+        json_put(object, "moved", json_real(primaries.share));
+        json_put(object, "lists_moved", json_real(lists.share));
+        json_put(object, "copies", json_real(lists.copies));
+        json_put_u64(object, "moves", lists.moves);
+    }
 }

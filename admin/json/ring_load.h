@@ -35,6 +35,9 @@ enum henge_status ring_load_measure(const struct henge_ring *ring, size_t replic
                                     const json_t *weights, struct ring_load *load_out);
 void ring_load_release(struct ring_load *load);
 
+/* Returns the `weights` of these members. */
+json_t *ring_load_weights(const struct henge_ring_member *members, size_t count);
+
 /* All zero for a slot that is not in the ring. */
 struct slot_load ring_load_of(const struct ring_load *load, uint32_t slot);
 
@@ -50,5 +53,9 @@ double ring_load_ratio(const struct ring_load *load, uint32_t slot);
  *     replica_cause     "uneven zones", "uneven weights", or "" if only token placement matters
  *     replica_note      the cause and its remedy as a sentence, or "" */
 void ring_load_put_balance(json_t *object, const struct ring_load *load, const char *zone);
+
+/* Adds "moved", "lists_moved", "copies" and "moves" (ring_plan.h). `owners` must be valid. */
+void ring_load_put_moves(json_t *object, const struct henge_ring *from, const struct henge_ring *to,
+                         size_t owners);
 
 #endif

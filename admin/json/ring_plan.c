@@ -2,6 +2,7 @@
 #include "admin/json/ring_plan.h"
 #include "admin/common/json_tools.h"
 #include "admin/json/ring_load.h"
+#include "admin/json/table_plan.h"
 
 #include <henge/config.h>
 
@@ -16,6 +17,7 @@ enum { CHOOSERS_MAX = 256 }; /* each one builds a ring, so any further ones keep
 struct side {
     struct henge_ring_member *members;
     size_t count;
+    bool has_table;                               /* which refers to the members by index */
     uint8_t (*choices)[HENGE_RING_CHOICES_BYTES]; /* of the members that choose in the preview */
     size_t choosers_count;
     struct henge_ring *ring;
@@ -130,7 +132,11 @@ static bool remove_all(struct side *side, const json_t *names, struct reason *re
         if (member == NULL) {
             return reason_set(reason, "remove: no member \"%.64s\" is in the ring", name);
         }
-        *member = side->members[--side->count];
+        if (side->has_table) {
+            member->weight = 0;
+        } else {
+            *member = side->members[--side->count];
+        }
     }
     return true;
 }
@@ -205,6 +211,10 @@ static bool add_all(struct side *side, const struct ring_plan *plan, const json_
     return true;
 }
 
+static bool has_table(const struct ring_plan *plan) {
+    return plan->installed != NULL && plan->installed->table != NULL;
+}
+
 static bool side_init(struct side *side, const struct ring_plan *plan, size_t added,
                       struct reason *reason) {
     const size_t capacity = plan->count + added + 1; /* calloc(0) may return NULL */
@@ -216,6 +226,7 @@ static bool side_init(struct side *side, const struct ring_plan *plan, size_t ad
         memcpy(side->members, plan->members, plan->count * sizeof(*plan->members));
     }
     side->count = plan->count;
+    side->has_table = has_table(plan);
     return true;
 }
 
@@ -226,37 +237,36 @@ static void side_deinit(struct side *side) {
     ring_load_release(&side->load);
 }
 
-static bool side_build(struct side *side, const struct ring_plan *plan, size_t owners,
-                       struct reason *reason) {
-    struct henge_ring *ring = NULL;
+static bool side_measure(struct side *side, size_t owners, struct reason *reason) {
     struct henge_route route;
-    enum henge_status status =
-        henge_ring_build(plan->parameters, side->members, side->count, &ring);
-    side->ring = ring;
-    if (status == HENGE_OK) {
-        status = ring_load_measure(ring, owners, NULL, &side->load);
-    }
+    json_t *weights = side->has_table ? ring_load_weights(side->members, side->count) : NULL;
+    const enum henge_status status = ring_load_measure(side->ring, owners, weights, &side->load);
+    json_decref(weights);
     if (status != HENGE_OK) {
         return reason_set(reason, "the ring cannot be built: %s", henge_status_text(status));
     }
-    if (henge_ring_owners(ring, 0, owners, &route) ==
-        HENGE_OK) { /* the numbers are the same for each key */
+    /* The numbers are the same for each key, except in a table that breaks the zone rule. */
+    if (henge_ring_owners(side->ring, 0, owners, &route) == HENGE_OK) {
         side->owners_per_key = route.owners_count;
         side->zones_per_key = route.zones_count;
     }
     return true;
 }
 
-/* The largest load divided by the member's part of all points. */
+static bool side_build(struct side *side, const struct ring_plan *plan, struct reason *reason) {
+    const enum henge_status status =
+        henge_ring_build(plan->parameters, side->members, side->count, &side->ring);
+    return status == HENGE_OK ||
+           reason_set(reason, "the ring cannot be built: %s", henge_status_text(status));
+}
+
+/* The largest load divided by the member's part of all points, or of all weights. */
 static double balance(const struct side *side) {
-    const double points_count = (double)henge_ring_points_count(side->ring);
     double worst = 0;
     for (uint32_t slot = 0; slot < side->count; slot++) {
-        const double points = (double)side->members[slot].vnodes * side->members[slot].weight;
-        const double share = ring_load_of(&side->load, slot).share;
-        if (share * points_count > worst * points) {
-            worst = share * points_count / points;
-        }
+        const double load =
+            ring_load_relative(&side->load, slot, ring_load_of(&side->load, slot).share);
+        worst = load > worst ? load : worst;
     }
     return worst;
 }
@@ -286,7 +296,7 @@ static void put_load(json_t *object, const char *when, const struct side *side,
     json_put(object, key, json_real(load.share));
     snprintf(key, sizeof(key), "replicas_%s", when);
     json_put(object, key,
-             json_real(load.points == 0 ? 0 : load.replica_share / side->load.replicas));
+             json_real(load.replica_share > 0 ? load.replica_share / side->load.replicas : 0));
 }
 
 static void append_member(json_t *list, const struct side *before, const struct side *after,
@@ -314,21 +324,10 @@ static json_t *members_json(const struct side *before, const struct side *after)
     return list;
 }
 
-static json_t *compare(const struct side *before, const struct side *after, size_t owners,
-                       struct reason *reason) {
-    struct henge_ring_diff_sum primaries;
-    struct henge_ring_diff_sum lists;
-    if (henge_ring_diff(before->ring, after->ring, 1, NULL, 0, &primaries) != HENGE_OK ||
-        henge_ring_diff(before->ring, after->ring, owners, NULL, 0, &lists) != HENGE_OK) {
-        reason_set(reason, "the number of owners must be 1 to %d", HENGE_ROUTE_OWNERS_MAX);
-        return NULL;
-    }
+static json_t *compare(const struct side *before, const struct side *after, size_t owners) {
     json_t *document = json_object();
     json_put_u64(document, "count", owners);
-    json_put(document, "moved", json_real(primaries.share));
-    json_put(document, "lists_moved", json_real(lists.share));
-    json_put(document, "copies", json_real(lists.copies));
-    json_put_u64(document, "moves", lists.moves);
+    ring_load_put_moves(document, before->ring, after->ring, owners);
     json_put(document, "before", side_json(before));
     json_put(document, "after", side_json(after));
     json_put(document, "members", members_json(before, after));
@@ -392,10 +391,6 @@ static const char *inexactness(const struct ring_plan *plan, const struct side *
                "managed topology; 'henge topology drain', 'out', 'weight' and 'replace' with "
                "--dry-run are exact";
     }
-    if (plan->source == RING_PLAN_INSTALLED) {
-        return "it starts from what the listed members advertise, which may differ from the "
-               "installed ring";
-    }
     for (size_t i = 0; i < after->count; i++) {
         if (after->members[i].ring_state != HENGE_RING_ACTIVE && after->members[i].weight > 0) {
             return "it leaves out the joins and drains that are in progress; repeat it once they "
@@ -430,6 +425,32 @@ static bool sides_make(struct side *before, struct side *after, const struct rin
             choose_all(before, after, plan, json_array_size(added), reason));
 }
 
+/* Builds the rings of both sides. Returns the fields that only this kind of ring has, or NULL. */
+static json_t *sides_build(struct side *before, struct side *after, const struct ring_plan *plan,
+                           const json_t *request, struct reason *reason) {
+    if (has_table(plan)) {
+        struct henge_ring_spec changed = *plan->installed;
+        changed.members = after->members;
+        changed.members_count = after->count;
+        const struct table_plan table = {plan->parameters, plan->installed, plan->version};
+        return table_plan_json(&table, &changed, json_flag(request, "with_file"), &before->ring,
+                               &after->ring, reason);
+    }
+    if (plan->installed != NULL && plan->installed->tokens_count > 0) {
+        reason_set(reason, "the installed ring has explicit tokens, which henge cannot choose; "
+                           "edit the file from 'henge ring --export', and preview it with "
+                           "'henge ring install --dry-run'");
+        return NULL;
+    }
+    if (json_flag(request, "with_file")) {
+        reason_set(reason, "--export needs an installed table of partitions; for any other ring, "
+                           "edit the file from 'henge ring --export'");
+        return NULL;
+    }
+    return side_build(before, plan, reason) && side_build(after, plan, reason) ? json_object()
+                                                                               : NULL;
+}
+
 json_t *ring_plan_json(const struct ring_plan *plan, const json_t *request,
                        struct reason *reason_out) {
     if (!has_kind(request, JSON_INTEGER, "", "count", reason_out) ||
@@ -439,7 +460,8 @@ json_t *ring_plan_json(const struct ring_plan *plan, const json_t *request,
         !check_list(request, "weights", JSON_OBJECT, reason_out)) {
         return NULL;
     }
-    const int64_t owners = json_number(request, "count", OWNERS_DEFAULT);
+    const int64_t owners =
+        has_table(plan) ? plan->installed->replicas : json_number(request, "count", OWNERS_DEFAULT);
     if (owners < 1 || owners > HENGE_ROUTE_OWNERS_MAX) {
         reason_set(reason_out, "the number of owners must be 1 to %d", HENGE_ROUTE_OWNERS_MAX);
         return NULL;
@@ -452,14 +474,16 @@ json_t *ring_plan_json(const struct ring_plan *plan, const json_t *request,
     struct side before = {0};
     struct side after = {0};
     json_t *document = NULL;
-    if (sides_make(&before, &after, plan, parsed, reason_out) &&
-        side_build(&before, plan, (size_t)owners, reason_out) &&
-        side_build(&after, plan, (size_t)owners, reason_out)) {
-        document = compare(&before, &after, (size_t)owners, reason_out);
-    }
-    if (document != NULL) {
+    json_t *extra = sides_make(&before, &after, plan, parsed, reason_out)
+                        ? sides_build(&before, &after, plan, request, reason_out)
+                        : NULL;
+    if (extra != NULL && side_measure(&before, (size_t)owners, reason_out) &&
+        side_measure(&after, (size_t)owners, reason_out)) {
+        document = compare(&before, &after, (size_t)owners);
         put_exactness(document, inexactness(plan, &after));
+        (void)json_object_update(document, extra);
     }
+    json_decref(extra);
     side_deinit(&before);
     side_deinit(&after);
     json_decref(parsed);

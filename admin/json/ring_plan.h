@@ -7,7 +7,7 @@
 
 #include "admin/common/reason.h"
 
-#include <henge/ring.h>
+#include <henge/ring_spec.h>
 #include <jansson.h>
 
 /* What decides the cluster's real ring. */
@@ -20,6 +20,8 @@ struct ring_plan {
     uint16_t vnodes;        /* of members that are added */
     bool has_token_choices; /* likewise */
     enum ring_plan_source source;
+    const struct henge_ring_spec *installed; /* which has those members; or NULL */
+    uint64_t version;                        /* of that ring */
 };
 
 /* The request, in which each part may be missing:
@@ -42,6 +44,8 @@ struct ring_plan {
  *     balance        the largest load divided by the load that the member's weight calls for
  *     share          the member's part of the hash space
  *     replicas       the member's part of all copies
+ *
+ * For an installed table, "count" is its number of owners, and table_plan.h adds more fields.
  *
  * NULL with the reason if the request is not valid. It names the wrong part, as add[1].weight. */
 json_t *ring_plan_json(const struct ring_plan *plan, const json_t *request,

@@ -71,7 +71,7 @@ static enum henge_status managed_put(json_t *document, const struct henge_view *
 }
 
 /* With partitions, a member may hold replicas without being the first owner of any range. Its zone
- * and weight come from json_put_roster. */
+ * and weight come from json_put_roster or listed_put. */
 static void replica_only_members_add(json_t *document, const struct ring_load *load) {
     for (uint32_t slot = 0; slot < load->slots; slot++) {
         const struct slot_load own = ring_load_of(load, slot);
@@ -115,7 +115,7 @@ static void members_put(json_t *document, const struct henge_view *view,
              json_real(peers_max > 0 ? peers_sum / (double)json_array_size(members) : 0));
 }
 
-enum henge_status ring_report_load(json_t *document, const struct henge_view *view,
+static enum henge_status loads_put(json_t *document, const struct henge_view *view,
                                    uint32_t replicas, const json_t *weights) {
     const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
     const uint64_t installed = henge_view_installed_version(view);
@@ -123,8 +123,10 @@ enum henge_status ring_report_load(json_t *document, const struct henge_view *vi
     struct ring_load load;
     enum henge_status status =
         ring_load_measure(ring, replicas, partitions != 0 ? weights : NULL, &load);
-    if (status == HENGE_OK && henge_view_epoch(view) != 0) {
+    if (status == HENGE_OK && partitions != 0) {
         replica_only_members_add(document, &load);
+    }
+    if (status == HENGE_OK && henge_view_epoch(view) != 0) {
         status = managed_put(document, view, replicas);
     }
     if (status == HENGE_OK) {
@@ -137,9 +139,46 @@ enum henge_status ring_report_load(json_t *document, const struct henge_view *vi
         json_put_u64(document, "replicas", load.replicas);
         json_put_text(document, "placement_kind", partitions != 0 ? "partitions" : "ring");
         json_put_u64(document, "partitions", partitions);
+        json_put_bool(document, "has_own_hash", henge_ring_has_own_hash(ring));
         ring_load_put_balance(document, &load, has_zone ? fullest.zone : NULL);
     }
     ring_load_release(&load);
+    return status;
+}
+
+static int compare_name(const void *name, const void *member) {
+    return strcmp(name, ((const struct henge_ring_member *)member)->name);
+}
+
+/* Gives the "members" the zones and weights that the ring lists. */
+static void listed_put(json_t *document, const struct henge_ring_spec *spec) {
+    size_t index;
+    json_t *entry;
+    json_array_foreach(json_object_get(document, "members"), index, entry) {
+        const struct henge_ring_member *member =
+            bsearch(json_text(entry, "name", ""), spec->members, spec->members_count,
+                    sizeof(*member), compare_name);
+        if (member != NULL) {
+            json_put_text(entry, "zone", member->zone);
+            json_put_u64(entry, "weight", member->weight);
+        }
+    }
+}
+
+enum henge_status ring_report_load(json_t *document, const struct henge_view *view,
+                                   uint32_t replicas, const json_t *weights) {
+    struct henge_ring_spec *spec = NULL;
+    enum henge_status status = henge_ring_partitions(henge_view_ring(view, HENGE_RING_CURRENT)) != 0
+                                   ? henge_view_ring_spec(view, &spec)
+                                   : HENGE_NOT_FOUND;
+    if (status != HENGE_OK) {
+        return status == HENGE_NOT_FOUND ? loads_put(document, view, replicas, weights) : status;
+    }
+    json_t *listed = ring_load_weights(spec->members, spec->members_count);
+    status = loads_put(document, view, spec->replicas, listed);
+    listed_put(document, spec);
+    json_decref(listed);
+    henge_ring_spec_destroy(spec);
     return status;
 }
 

@@ -14,7 +14,8 @@
  *
  * It also adds "placement_kind" ("ring" or "partitions"), "partitions", "primary_balance",
  * "primary_fullest", "peers_max" and "peers_mean", and each member's "primary_load" and "peers".
- * `weights` is as for ring_load_measure, and is used only with partitions. */
+ * `weights` is as for ring_load_measure, and is used only with partitions. An installed table has
+ * its own weights and replicas. "has_own_hash" is henge_ring_has_own_hash. */
 enum henge_status ring_report_load(json_t *document, const struct henge_view *view,
                                    uint32_t replicas, const json_t *weights);
 

@@ -5,12 +5,14 @@
  * sends the reply to the client later. */
 #include "admin/common/clock.h"
 #include "admin/common/json_tools.h"
+#include "admin/common/ring_text.h"
 #include "admin/requests/member_stores.h"
 #include "admin/requests/state.h"
 #include "admin/json/json_conditions.h"
 #include "admin/json/json_view.h"
 #include "admin/requests/metrics_text.h"
 #include "admin/requests/node_changes.h"
+#include "admin/requests/ring_requests.h"
 #include "admin/requests/transfers_drain.h"
 #include "admin/requests/stop_request.h"
 #include "admin/requests/transfers_give_up.h"
@@ -18,7 +20,6 @@
 #include "admin/requests/transfers_metric.h"
 #include "admin/requests/unreachable_metric.h"
 #include "admin/json/ring_load.h"
-#include "admin/json/ring_plan.h"
 #include "admin/json/ring_report.h"
 
 #include <errno.h>
@@ -26,11 +27,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The ring's bytes take twice as many digits, which is three quarters of the longest reply. */
-enum { SAVED_BYTES_MAX = 24 * 1024 * 1024 };
-
-static read_function read_members, read_info, read_lookup, read_ring, read_plan, read_events,
-    read_metrics, evict_check;
+static read_function read_members, read_info, read_lookup, read_ring, read_events, read_metrics,
+    evict_check;
 static amend_function info_amend, ring_amend, metrics_amend;
 static answer_function ok_to_stop;
 
@@ -40,7 +38,11 @@ static const struct request_verb verbs[] = {
     {"lookup", .read = read_lookup, .with_hint = true, .needs_replicas = true},
     {"ring", .read = read_ring, .amend = ring_amend, .with_hint = true, .needs_replicas = true,
      .needs_weights = true},
-    {"plan", .read = read_plan},
+    {"plan", .read = ring_plan_request},
+    {"ring check", .read = ring_check_request},
+    {"ring install", .change = ring_install_request},
+    {"ring export", .read = ring_export_request},
+    {"ring download", .read = ring_download_request},
     {"events", .read = read_events},
     {"metrics", .read = read_metrics, .amend = metrics_amend},
     {"broadcast", .read = broadcast_request, .acts = true},
@@ -294,6 +296,8 @@ static void primary_put(json_t *lookup, const struct henge_view *view, uint64_t 
 static json_t *read_lookup(struct henge_admin *admin, const struct henge_view *view,
                            const json_t *request) {
     const char *key = json_text(request, "key", NULL);
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    uint64_t hash = 0;
     int64_t count = json_number(request, "count", 1);
     if (json_flag(request, "all_replicas")) {
         if (lacks_roster(admin, view)) {
@@ -301,42 +305,42 @@ static json_t *read_lookup(struct henge_admin *admin, const struct henge_view *v
         }
         count = replicas_of(admin, view, (uint32_t)count);
     }
-    if (key == NULL) {
+    if (key != NULL) {
+        hash = henge_ring_hash(key, strlen(key));
+    } else if (!hash_parse(json_text(request, "hash", ""), &hash)) {
         return control_error("invalid", "the key to look up is missing or is not a string");
     }
     if (count < 1 || count > HENGE_ROUTE_OWNERS_MAX) {
         return control_error("invalid", "the number of owners, %lld, is out of range: 1 to %d",
                              (long long)count, HENGE_ROUTE_OWNERS_MAX);
     }
-    uint64_t hash = henge_ring_hash(key, strlen(key));
     struct henge_route route = {.hash = hash};
     enum henge_status status = henge_view_route(view, hash, (size_t)count, &route);
     if (status != HENGE_OK && status != HENGE_EMPTY) { /* EMPTY: the ring has no member */
         return failed("lookup", status);
     }
     route.owners_count = status == HENGE_OK ? route.owners_count : 0;
-    if (uses_own_hash(view, &route)) {
-        return control_error(henge_status_text(HENGE_UNSUPPORTED),
-                             "the application hashes keys with its own function, so henge cannot "
-                             "find their owners; ask the application (in kv: PRIMARY key)");
+    if (key != NULL && (henge_ring_has_own_hash(ring) || uses_own_hash(view, &route))) {
+        return control_error(
+            henge_status_text(HENGE_UNSUPPORTED),
+            "the application hashes keys with its own function, so henge cannot "
+            "find their owners; ask the application (in kv: PRIMARY key), or pass the hash to 'henge lookup --hash'");
     }
-    json_t *document = json_lookup(view, key, hash, &route);
+    json_t *document = json_lookup(view, key != NULL ? key : "", hash, &route);
+    if (key == NULL) {
+        (void)json_object_del(document, "key");
+    }
     primary_put(document, view, hash);
     if (json_flag(request, "explain")) {
-        json_put(document, "explain", json_explain(view, &route));
+        json_t *explain = json_explain(view, &route);
+        if (henge_ring_partitions(ring) != 0 && henge_view_epoch(view) == 0) {
+            json_put(explain, "walk", json_array()); /* the table lists the owners */
+            json_put_bool(explain, "is_cut", false);
+        }
+        json_put(document, "explain", explain);
         ring_report_key(document, view, &admin->options->config, hash, (size_t)count);
     }
     return document;
-}
-
-/* Adds the bytes of the saved ring, unless they are too many for a reply. */
-static void saved_put(json_t *document, const struct henge_ring *ring) {
-    const size_t bytes = henge_ring_saved_bytes(ring);
-    uint8_t *saved = bytes <= SAVED_BYTES_MAX ? malloc(bytes) : NULL;
-    if (saved != NULL && henge_ring_save(ring, NULL, saved, bytes) == HENGE_OK) {
-        json_put_bytes(document, "saved", saved, bytes);
-    }
-    free(saved);
 }
 
 static json_t *read_ring(struct henge_admin *admin, const struct henge_view *view,
@@ -361,7 +365,7 @@ static json_t *read_ring(struct henge_admin *admin, const struct henge_view *vie
         json_put_u64(document, "epoch", henge_view_epoch(view));
     }
     if (status == HENGE_OK && json_flag(request, "saved")) {
-        saved_put(document, henge_view_ring(view, HENGE_RING_CURRENT));
+        ring_put_saved(document, "saved", henge_view_ring(view, HENGE_RING_CURRENT));
     }
     if (status == HENGE_FULL) {
         return control_error(henge_status_text(status),
@@ -374,53 +378,6 @@ static json_t *read_ring(struct henge_admin *admin, const struct henge_view *vie
 
 static void ring_amend(struct henge_admin *admin, const json_t *request, json_t *reply) {
     admin_hooks.amend_ring(admin, request, reply);
-}
-
-/* True for members that own a part of the present or the next ring, or would with a weight. */
-static bool is_in_ring(const struct henge_view *view, const struct henge_member *member) {
-    return member->status <= HENGE_SUSPECT ||
-           henge_ring_name(henge_view_ring(view, HENGE_RING_CURRENT), member->slot) != NULL ||
-           henge_ring_name(henge_view_ring(view, HENGE_RING_NEXT), member->slot) != NULL;
-}
-
-/* Whether a new and empty member with these settings chooses its tokens. It is assumed to have
- * transfers if the cluster does. */
-static bool would_choose_tokens(const struct henge_config *config, const struct henge_view *view) {
-    if (config->ring_token_choices != 0) {
-        return config->ring_token_choices > 1;
-    }
-    return config->ring_policy == HENGE_RING_POLICY_STORAGE && config->ring_await_data != 0 &&
-           config->topology_store[0] == '\0' && stores_replicas(view) > 0;
-}
-
-static json_t *read_plan(struct henge_admin *admin, const struct henge_view *view,
-                         const json_t *request) {
-    struct reason reason = {""};
-    const struct henge_config *config = &admin->options->config;
-    struct henge_ring_parameters parameters = {.size_bytes = sizeof(parameters),
-                                               .even_zones = config->ring_even_zones};
-    memcpy(parameters.salt, config->ring_salt, sizeof(parameters.salt));
-    struct henge_ring_member *members = calloc(henge_members_count(view) + 1, sizeof(*members));
-    if (members == NULL) {
-        return control_error("invalid", "out of memory");
-    }
-    struct ring_plan plan = {.parameters = &parameters,
-                             .members = members,
-                             .vnodes = (uint16_t)config->vnodes,
-                             .has_token_choices = would_choose_tokens(config, view),
-                             .source = henge_view_epoch(view) != 0 ? RING_PLAN_MANAGED
-                                       : henge_view_installed_version(view) != 0
-                                           ? RING_PLAN_INSTALLED
-                                           : RING_PLAN_GOSSIP};
-    struct henge_member member;
-    for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
-        if (is_in_ring(view, &member)) {
-            henge_ring_member_of(&member, &members[plan.count++]);
-        }
-    }
-    json_t *document = ring_plan_json(&plan, request, &reason);
-    free(members);
-    return document != NULL ? document : control_error("invalid", "%s", reason.text);
 }
 
 static json_t *read_events(struct henge_admin *admin, const struct henge_view *view,

@@ -7,7 +7,7 @@
 
 /* ---- henged's own settings ---- */
 
-enum { OWN_SETTINGS = 11 };
+enum { OWN_SETTINGS = 12 };
 
 static const char *const remote_words[REMOTE_ACCESS_COUNT] = {"read", "change", "none"};
 
@@ -24,6 +24,8 @@ const struct henge_config_key admin_own_settings[OWN_SETTINGS + 1] = {
      "Address of the read-only status page, /metrics and health endpoints. A bare port listens on 127.0.0.1."},
     {"http_keys", "yes | no; default no; reload",
      "Show the names of all members' hot keys on the status page. They are user data, and the page has no authentication."},
+    {"http_ring", "yes | no; default no; reload",
+     "Let clients download the ring from /api/ring/saved, so that they can compute the owners of keys. HTTP has no authentication, so anyone who reaches it could then find keys that overload one member."},
     {"remote", "none | read | change; default read; reload",
      "Access granted to 'henge --on' from other members. With change, anyone with the cluster key can drain this node or make it leave."},
     {"on_join", "absolute path and arguments; default none; reload",
@@ -112,11 +114,12 @@ static enum henge_status own_set(struct admin_options *options, const char *key,
         }
         snprintf(reason, reason_bytes,
                  "http: the value is too long; expected PORT or ADDRESS:PORT");
-    } else if (strcmp(key, "http_keys") == 0) {
-        if (switch_parse(value, &options->http_keys)) {
+    } else if (strcmp(key, "http_keys") == 0 || strcmp(key, "http_ring") == 0) {
+        if (switch_parse(value, strcmp(key, "http_keys") == 0 ? &options->http_keys
+                                                              : &options->http_ring)) {
             return HENGE_OK;
         }
-        snprintf(reason, reason_bytes, "http_keys: expected yes or no, not \"%.64s\"", value);
+        snprintf(reason, reason_bytes, "%s: expected yes or no, not \"%.64s\"", key, value);
     } else if (strcmp(key, "remote") == 0) {
         for (int access = 0; access < REMOTE_ACCESS_COUNT; access++) {
             if (strcasecmp(value, remote_words[access]) == 0) {
@@ -159,8 +162,8 @@ bool admin_option_applies(const struct admin_options *options, const char *key) 
 
 bool admin_option_can_change(const char *key) {
     return strcmp(key, "log_level") == 0 || strcmp(key, "log_format") == 0 ||
-           strcmp(key, "http_keys") == 0 || strcmp(key, "remote") == 0 ||
-           handler_option_exists(key) || henge_config_can_change(key);
+           strcmp(key, "http_keys") == 0 || strcmp(key, "http_ring") == 0 ||
+           strcmp(key, "remote") == 0 || handler_option_exists(key) || henge_config_can_change(key);
 }
 
 enum henge_status admin_option_set(struct admin_options *options, const char *key,
@@ -183,6 +186,8 @@ void admin_option_get(const struct admin_options *options, const char *key,
         snprintf(value_out, OPTION_BYTES, "%s", options->http);
     } else if (strcmp(key, "http_keys") == 0) {
         snprintf(value_out, OPTION_BYTES, "%s", options->http_keys ? "yes" : "no");
+    } else if (strcmp(key, "http_ring") == 0) {
+        snprintf(value_out, OPTION_BYTES, "%s", options->http_ring ? "yes" : "no");
     } else if (strcmp(key, "remote") == 0) {
         snprintf(value_out, OPTION_BYTES, "%s", remote_words[options->remote]);
     } else if (handler_option_exists(key)) {

@@ -34,6 +34,7 @@ struct admin_options {
     enum remote_access remote;
     char http[HENGE_ADDRESS_TEXT_BYTES]; /* where the web page is served; "": nowhere */
     bool http_keys;                      /* the page may show the names of keys */
+    bool http_ring;                      /* clients may download the ring */
     int ready_fd;                        /* -1: none */
     int conflict_exit_code;
     bool print_config;

@@ -28,7 +28,7 @@ static const struct verb verbs[] = {
     {"events", "[--follow]", "show recent membership and ring events", verb_events},
     {"info", "", "show this node's state and counters", verb_info},
     {"lookup", "KEY [-n R]", "show the owners of a key", verb_lookup},
-    {"ring", "[plan]", "show each member's share, or preview a change", verb_ring},
+    {"ring", "[COMMAND]", "show each member's share; plan or install a ring", verb_ring},
 
     {"join", "ADDRESS...", "join a cluster through any of its members", verb_change},
     {"init", "", "initialize a new store, once, on any one member", verb_init},

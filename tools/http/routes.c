@@ -95,6 +95,11 @@ static struct answer ring_answer(const struct site *site, const struct query *qu
     return pass_on(site, request_of("ring"));
 }
 
+static struct answer download_answer(const struct site *site, const struct query *query) {
+    (void)query;
+    return pass_on(site, request_of("ring download"));
+}
+
 static struct answer topology_answer(const struct site *site, const struct query *query) {
     (void)query;
     return pass_on(site, request_of("topology"));
@@ -268,6 +273,7 @@ static const struct route {
     {"/api/info", info_answer},
     {"/api/members", members_answer},
     {"/api/ring", ring_answer},
+    {"/api/ring/saved", download_answer},
     {"/api/events", events_answer},
     {"/api/lookup", lookup_answer},
     {"/api/circle", circle_answer},

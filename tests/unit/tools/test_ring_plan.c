@@ -271,7 +271,7 @@ Test(ring_plan, an_estimate_says_that_it_is_one) {
     expect_estimate(&plan, add, "in progress");
     expect_estimate(&plan, remove, NULL);
     plan.source = RING_PLAN_INSTALLED;
-    expect_estimate(&plan, remove, "installed ring");
+    expect_estimate(&plan, remove, NULL);
     plan.source = RING_PLAN_MANAGED;
     expect_estimate(&plan, remove, "--dry-run");
 }

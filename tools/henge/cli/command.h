@@ -65,6 +65,9 @@ enum { COMMAND_CHANGE_MS = 90000 };
  * error message. */
 json_t *command_ask(json_t *request, unsigned timeout_ms);
 
+/* Like command_ask, but leaves the line breaks of the reply's "file" unescaped. */
+json_t *command_ask_verbatim(json_t *request, unsigned timeout_ms);
+
 /* command_ask for a request that creates a store or a topology. If there is no reply to show, it
  * has printed the outcome, returns NULL, and sets the exit code. That is COMMAND_EXISTS if the
  * object already exists, or COMMAND_OK if it also `may_exist`. */

@@ -37,7 +37,7 @@ static void refusal_print(const json_t *reply) {
 }
 
 /* Returns the reply, even if it is an error. NULL after an error message. */
-static json_t *exchange(json_t *request, unsigned timeout_ms) {
+static json_t *exchange_verbatim(json_t *request, unsigned timeout_ms) {
     struct reason reason;
     if (!command_find_daemon()) {
         json_decref(request);
@@ -48,9 +48,13 @@ static json_t *exchange(json_t *request, unsigned timeout_ms) {
     json_decref(request);
     if (reply == NULL) {
         (void)command_fail("%s", reason.text);
-        return NULL;
     }
-    if (!common_options.as_json) {
+    return reply;
+}
+
+static json_t *exchange(json_t *request, unsigned timeout_ms) {
+    json_t *reply = exchange_verbatim(request, timeout_ms);
+    if (reply != NULL && !common_options.as_json) {
         utf8_make_printable(reply);
     }
     return reply;
@@ -69,6 +73,17 @@ static json_t *accept_reply(json_t *reply) {
 
 json_t *command_ask(json_t *request, unsigned timeout_ms) {
     return accept_reply(exchange(request, timeout_ms));
+}
+
+json_t *command_ask_verbatim(json_t *request, unsigned timeout_ms) {
+    json_t *reply = exchange_verbatim(request, timeout_ms);
+    json_t *file = json_incref(json_object_get(reply, "file"));
+    if (reply != NULL && !common_options.as_json) {
+        (void)json_object_del(reply, "file");
+        utf8_make_printable(reply);
+    }
+    json_put(reply, "file", file);
+    return accept_reply(reply);
 }
 
 static int report_existence(const json_t *refusal, bool may_exist) {

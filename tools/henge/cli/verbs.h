@@ -51,11 +51,11 @@ extern const struct verb_table cluster_verbs, bench_verbs, keys_verbs;
  * knows no such shell. */
 bool completion_print(const struct verb_table *table, const char *shell, FILE *out);
 
-/* The commands of the table in henge.c, and `henge ring plan`. */
+/* The commands of the table in henge.c, and those of `henge ring`. */
 verb_function verb_status, verb_top, verb_check, verb_wait, verb_explain, verb_members, verb_info,
-    verb_lookup, verb_ring, verb_ring_plan, verb_events, verb_change, verb_init, verb_report_check,
-    verb_evict, verb_give_up, verb_http, verb_keygen, verb_cluster, verb_sim, verb_bench,
-    verb_config, verb_reload, verb_keys, verb_topology_ok_to_stop;
+    verb_lookup, verb_ring, verb_ring_plan, verb_ring_install, verb_events, verb_change, verb_init,
+    verb_report_check, verb_evict, verb_give_up, verb_http, verb_keygen, verb_cluster, verb_sim,
+    verb_bench, verb_config, verb_reload, verb_keys, verb_topology_ok_to_stop;
 
 /* The row of `henge topology` that every build has. */
 #define VERB_OK_TO_STOP                                                                            \

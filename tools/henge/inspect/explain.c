@@ -149,6 +149,13 @@ static void walk_explain(const json_t *document, FILE *out) {
     const json_t *walk = json_object_get(explain, "walk");
     size_t index;
     const json_t *element;
+    if (json_array_size(walk) == 0) {
+        fputs("The installed table lists the owners of its partition:\n", out);
+        json_array_foreach(json_object_get(document, "owners"), index, element) {
+            fprintf(out, "  %s is owner %zu\n", json_text(element, "name", "?"), index + 1);
+        }
+        return;
+    }
     fprintf(out, "Walking the ring's %" PRId64 " points clockwise from that hash:\n",
             json_number(explain, "ranges_count", 0));
     json_array_foreach(walk, index, element) {

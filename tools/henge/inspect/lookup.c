@@ -1,5 +1,6 @@
 /* lookup.c - `henge lookup`: the owners of a key. */
 #include "admin/common/json_tools.h"
+#include "admin/common/ring_text.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/table.h"
@@ -10,13 +11,14 @@
 
 #include <inttypes.h>
 
-enum { OPTION_STDIN = 0x200 };
+enum { OPTION_STDIN = 0x200, OPTION_HASH };
 
 struct lookup_options {
     const char *key;
     long count;
     bool with_explanation;
     bool reads_stdin;
+    bool is_hash; /* of the key, or of each line */
 };
 
 static error_t lookup_parse(int key, char *argument, struct argp_state *state) {
@@ -30,6 +32,9 @@ static error_t lookup_parse(int key, char *argument, struct argp_state *state) {
         return 0;
     case OPTION_STDIN:
         options->reads_stdin = true;
+        return 0;
+    case OPTION_HASH:
+        options->is_hash = true;
         return 0;
     case ARGP_KEY_ARG:
         if (options->key != NULL) {
@@ -45,6 +50,9 @@ static error_t lookup_parse(int key, char *argument, struct argp_state *state) {
             argp_error(state, "--stdin cannot be combined with a key or with --explain");
         } else if (!options->reads_stdin && options->key == NULL) {
             argp_error(state, "missing key: henge lookup KEY");
+        } else if (options->is_hash && options->key != NULL &&
+                   !hash_parse(options->key, &(uint64_t){0})) {
+            argp_error(state, "a hash has " HASH_FORM);
         }
         return 0;
     default:
@@ -57,6 +65,10 @@ static void explanation_print(const json_t *explain, FILE *out) {
     fprintf(out, "range %" PRId64 " of %" PRId64 ": hashes after %s, up to %s\n",
             json_number(explain, "range", 0), json_number(explain, "ranges_count", 0),
             json_text(explain, "after", "?"), json_text(explain, "until", "?"));
+    if (json_array_size(json_object_get(explain, "walk")) == 0) {
+        fputs("the installed table lists the owners of this range\n", out);
+        return;
+    }
     struct table *table = table_create(headings);
     size_t index;
     json_t *step;
@@ -76,9 +88,12 @@ static void explanation_print(const json_t *explain, FILE *out) {
 void show_lookup(const json_t *document, FILE *out) {
     static const char *const headings[] = {">#", "OWNER", "ADDRESS", "ZONE", "UP", NULL};
     const json_t *owners = json_object_get(document, "owners");
-    fprintf(out, "key %s  hash %s  ring version %" PRId64 "  fingerprint %s\n",
-            json_text(document, "key", "?"), json_text(document, "hash", "?"),
-            json_number(document, "ring_version", 0), json_text(document, "ring_fingerprint", "?"));
+    if (json_object_get(document, "key") != NULL) {
+        fprintf(out, "key %s  ", json_text(document, "key", "?"));
+    }
+    fprintf(out, "hash %s  ring version %" PRId64 "  fingerprint %s\n",
+            json_text(document, "hash", "?"), json_number(document, "ring_version", 0),
+            json_text(document, "ring_fingerprint", "?"));
     if (json_array_size(owners) == 0) {
         fputs("no owner: the ring is empty\n", out);
         return;
@@ -118,6 +133,8 @@ int verb_lookup(int argc, char **argv) {
     static const struct argp_option list[] = {
         {"count", 'n', "R", 0, "Show R owners (1 to 8), in order of preference", 0},
         {"explain", 'e', NULL, 0, "Show the ring walk that selects the owners", 0},
+        {"hash", OPTION_HASH, NULL, 0,
+         "KEY, or each line, is the hash of a key, as 16 hexadecimal digits", 0},
         {"stdin", OPTION_STDIN, NULL, 0,
          "Read one key per line, and print a line with each key and its owners in the current ring",
          0},
@@ -133,7 +150,7 @@ int verb_lookup(int argc, char **argv) {
     struct lookup_options options = {.count = 1};
     command_parse(&argp, argc, argv, &options);
     if (options.reads_stdin) {
-        return lookup_stream((size_t)options.count);
+        return lookup_stream((size_t)options.count, options.is_hash);
     }
     json_t *key = json_string(options.key);
     if (key == NULL) {
@@ -141,7 +158,7 @@ int verb_lookup(int argc, char **argv) {
         return COMMAND_USAGE;
     }
     json_t *request = command_request("lookup");
-    json_put(request, "key", key);
+    json_put(request, options.is_hash ? "hash" : "key", key);
     json_put_u64(request, "count", (uint64_t)options.count);
     json_put_bool(request, "explain", options.with_explanation);
     return command_ask_and_show(request, COMMAND_ASK_MS, show_lookup);

@@ -1,6 +1,7 @@
 /* lookup_stream.c - see lookup_stream.h. */
 #include "tools/henge/inspect/lookup_stream.h"
 #include "admin/common/json_tools.h"
+#include "admin/common/ring_text.h"
 #include "admin/common/utf8.h"
 #include "base/plain_text.h"
 #include "tools/henge/cli/command.h"
@@ -22,6 +23,7 @@ struct stream {
     size_t count;  /* owners per key */
     uint64_t line; /* the number of the current one */
     struct plain_decoder decoder;
+    bool has_hashes; /* instead of keys */
     bool has_warned_of_blanks, has_warned_of_mark;
 };
 
@@ -62,9 +64,12 @@ static int owners_describe(struct stream *stream, const json_t *members) {
     for (uint32_t slot = 0; stream->owners != NULL && slot < count; slot++) {
         const char *name = henge_ring_name(stream->ring, slot);
         const json_t *member = member_named(members, name);
-        if (json_object_get(json_object_get(member, "metadata"), "henge.hash") != NULL) {
-            return command_fail("the application hashes keys with its own function, so henge "
-                                "cannot find their owners; ask the application");
+        if (!stream->has_hashes &&
+            (henge_ring_has_own_hash(stream->ring) ||
+             json_object_get(json_object_get(member, "metadata"), "henge.hash") != NULL)) {
+            return command_fail(
+                "the application hashes keys with its own function, so henge "
+                "cannot find their owners; ask the application, or pass their hashes with --hash");
         }
         stream->owners[slot] = owner_text(name, member);
         if (stream->owners[slot] == NULL) {
@@ -200,12 +205,15 @@ static int key_answer(struct stream *stream, const char *key, size_t size) {
     if (!is_plain_key && !plain_text_is_utf8(key, size)) {
         return input_fail(stream, PLAIN_TEXT_NOT_UTF8);
     }
+    uint64_t hash = stream->has_hashes ? 0 : henge_ring_hash(key, size);
+    if (stream->has_hashes && !hash_parse(key, &hash)) {
+        return command_fail("line %" PRIu64 ": a hash has " HASH_FORM, stream->line);
+    }
     if (!is_plain_key || key[0] == ' ' || key[size - 1] == ' ') {
         warn_of_invisible(stream, key, size);
     }
     struct henge_route route;
-    const enum henge_status status =
-        henge_ring_owners(stream->ring, henge_ring_hash(key, size), stream->count, &route);
+    const enum henge_status status = henge_ring_owners(stream->ring, hash, stream->count, &route);
     if (status != HENGE_OK) {
         return command_fail("line %" PRIu64 ": %s", stream->line, henge_status_text(status));
     }
@@ -238,6 +246,7 @@ static int line_answer(struct stream *stream, char *bytes, size_t size) {
     if (problem != nullptr) {
         return input_fail(stream, problem);
     }
+    key = stream->has_hashes ? plain_text_trim(key.bytes, key.size) : key;
     bytes[key.bytes + key.size - bytes] = '\0';
     return key.size > 0 ? key_answer(stream, key.bytes, key.size) : COMMAND_OK;
 }
@@ -287,9 +296,9 @@ static int input_answer(struct stream *stream) {
     return fail_long_line(stream);
 }
 
-int lookup_stream(size_t count) {
+int lookup_stream(size_t count, bool has_hashes) {
     static char output[OUTPUT_BYTES];
-    struct stream stream = {.count = count, .line = 1};
+    struct stream stream = {.count = count, .line = 1, .has_hashes = has_hashes};
     (void)setvbuf(stdout, output, _IOFBF, sizeof(output));
     int code = stream_open(&stream);
     if (code == COMMAND_OK) {

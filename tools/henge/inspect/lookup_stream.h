@@ -5,6 +5,6 @@
 #include <stddef.h>
 
 /* Prints a line with `count` owners for each key on standard input. Returns an exit code. */
-int lookup_stream(size_t count);
+int lookup_stream(size_t count, bool has_hashes);
 
 #endif

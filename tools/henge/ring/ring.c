@@ -3,6 +3,7 @@
 #include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/ring/ring_diff.h"
+#include "tools/henge/ring/ring_install.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/table.h"
 #include "tools/henge/cli/verbs.h"
@@ -14,13 +15,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { OWNERS_DEFAULT = 3 };
+enum { OWNERS_DEFAULT = 3, OPTION_NEXT = 0x200 };
 
 struct ring_options {
     const char *from, *to; /* --diff */
-    const char *save;
+    const char *save, *export;
     long count; /* 0: not given */
-    bool with_ranges;
+    bool with_ranges, is_next;
 };
 
 /* Refuses options that exclude each other. */
@@ -32,6 +33,11 @@ static void options_check(const struct ring_options *options, struct argp_state 
         argp_error(state, "--diff compares files; it cannot be used with --save or --ranges");
     } else if (!is_diff && options->count != 0) {
         argp_error(state, "-n can only be used with --diff");
+    } else if (options->export != NULL &&
+               (is_diff || options->save != NULL || options->with_ranges)) {
+        argp_error(state, "--export cannot be used with --diff, --save or --ranges");
+    } else if (options->is_next && options->export == NULL) {
+        argp_error(state, "--next can only be used with --export");
     }
 }
 
@@ -43,6 +49,12 @@ static error_t ring_parse(int key, char *argument, struct argp_state *state) {
         return 0;
     case 'w':
         options->save = argument;
+        return 0;
+    case 'e':
+        options->export = argument;
+        return 0;
+    case OPTION_NEXT:
+        options->is_next = true;
         return 0;
     case 'd':
         options->from = argument;
@@ -102,6 +114,15 @@ static int ask(const struct ring_options *options) {
     if (code == COMMAND_OK && !is_file_only) {
         code = command_show(reply, options->save != NULL ? show_saved_ring : show_ring);
     }
+    json_decref(reply);
+    return code;
+}
+
+static int export(const struct ring_options *options) {
+    json_t *request = command_request("ring export");
+    json_put_bool(request, "next", options->is_next);
+    json_t *reply = command_ask_verbatim(request, COMMAND_ASK_MS);
+    const int code = reply != NULL ? ring_file_save(options->export, reply) : COMMAND_FAILURE;
     json_decref(reply);
     return code;
 }
@@ -210,6 +231,9 @@ void show_ring_installed(const json_t *document, FILE *out) {
                 "weight, zone, health and ring state do not affect it.\n",
                 (uint64_t)version);
     }
+    if (json_flag(document, "has_own_hash")) {
+        fputs("The application hashes the keys itself; use 'henge lookup --hash'.\n", out);
+    }
 }
 
 /* A hint gives a better reason: the ring of a node outside its cluster never follows. */
@@ -224,6 +248,10 @@ int verb_ring(int argc, char **argv) {
         {"ranges", 'r', NULL, 0, "List every range of the hash space and its owner", 0},
         {"save", 'w', "FILE", 0,
          "Also save the ring to FILE; with /dev/stdout, print only the saved form", 0},
+        {"export", 'e', "FILE", 0,
+         "Write the ring to FILE as text, to edit it for 'henge ring install'", 0},
+        {"next", OPTION_NEXT, NULL, 0,
+         "With --export, write the version that completes the change in progress", 0},
         {"diff", 'd', "FROM TO", 0,
          "Compare two saved rings and show which ranges move; needs no daemon", 0},
         {"count", 'n', "R", 0, "Replicas per key for --diff (1 to 8; default 3)", 0},
@@ -232,13 +260,19 @@ int verb_ring(int argc, char **argv) {
         .options = list,
         .parser = ring_parse,
         .doc =
-            "Shows the placement, and each member's share of the keys, load and peers. A load is relative to the member's weight, so 1.00x is a fair share. Peers are the members with which it shares keys. Both assume three replicas per key, or as many as a managed topology has. Use 'henge ring plan' to preview a membership change.",
+            "Shows the placement, and each member's share of the keys, load and peers. A load is relative to the member's weight, so 1.00x is a fair share. Peers are the members with which it shares keys. Both assume three replicas per key, or as many as a managed topology has. Use 'henge ring plan' to preview a membership change, and 'henge ring install' to install a ring from a file.",
         .children = common_options_child};
     if (argc > 1 && strcmp(argv[1], "plan") == 0) {
         return verb_ring_plan(argc - 1, argv + 1);
     }
+    if (argc > 1 && strcmp(argv[1], "install") == 0) {
+        return verb_ring_install(argc - 1, argv + 1);
+    }
     struct ring_options options = {0};
     command_parse(&argp, argc, argv, &options);
+    if (options.export != NULL) {
+        return export(&options);
+    }
     if (options.from == NULL) {
         return ask(&options);
     }

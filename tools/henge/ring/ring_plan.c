@@ -1,9 +1,11 @@
 /* ring_plan.c - `henge ring plan`: what would move if the members changed. */
+#include "admin/common/atomic_file.h"
 #include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/table.h"
 #include "tools/henge/cli/verbs.h"
+#include "tools/henge/ring/ring_install.h"
 
 #include <henge/ring.h>
 
@@ -16,6 +18,7 @@ enum { OPTION_ZONE = 0x200, OPTION_REGION, OPTION_VNODES };
 
 struct plan_options {
     json_t *add, *remove, *weights, *placements;
+    const char *export;
     long count;
 };
 
@@ -112,6 +115,9 @@ static error_t plan_parse(int key, char *argument, struct argp_state *state) {
     case OPTION_VNODES:
         placement_parse(options, "vnodes", argument, state);
         return 0;
+    case 'e':
+        options->export = argument;
+        return 0;
     case 'n':
         options->count = command_parse_number(state, "-n", argument, 1, HENGE_ROUTE_OWNERS_MAX);
         return 0;
@@ -171,6 +177,15 @@ void show_ring_plan(const json_t *document, FILE *out) {
     table_finish(table, out);
     ring_print("before", json_object_get(document, "before"), out);
     ring_print("after", json_object_get(document, "after"), out);
+    if (json_object_get(document, "repair") != NULL) {
+        fputs("The table is uneven or breaks the zone rule, so the plan also repairs it.\n"
+              "repair: ",
+              out);
+        show_moved(json_object_get(document, "repair"), out);
+        fputs("change: ", out);
+        show_moved(json_object_get(document, "change"), out);
+        fputs("together: ", out);
+    }
     show_moved(document, out);
 }
 
@@ -183,7 +198,9 @@ int verb_ring_plan(int argc, char **argv) {
         {"region", OPTION_REGION, "[NAME=]REGION", 0, "Change the region of a member, or of all",
          0},
         {"vnodes", OPTION_VNODES, "[NAME=]N", 0, "Change the vnodes of a member, or of all", 0},
-        {"count", 'n', "R", 0, "Replicas per key (1 to 8; default 3)", 0},
+        {"count", 'n', "R", 0, "Replicas per key (1 to 8; default 3); a table has its own", 0},
+        {"export", 'e', "FILE", 0,
+         "For an installed table, write the ring file that starts the change", 0},
         {0}};
     static const struct argp argp = {
         .options = list,
@@ -206,8 +223,15 @@ int verb_ring_plan(int argc, char **argv) {
     json_put(request, "remove", options.remove);
     json_put(request, "weights", options.weights);
     json_put(request, "placements", options.placements);
-    json_t *reply = command_ask(request, PLAN_MS);
-    const int code = reply != NULL ? command_show(reply, show_ring_plan) : COMMAND_FAILURE;
+    json_put_bool(request, "with_file", options.export != NULL);
+    json_t *reply = command_ask_verbatim(request, PLAN_MS);
+    int code = reply != NULL ? COMMAND_OK : COMMAND_FAILURE;
+    if (code == COMMAND_OK && options.export != NULL) {
+        code = ring_file_save(options.export, reply);
+    }
+    if (code == COMMAND_OK && (options.export == NULL || !atomic_file_is_stdout(options.export))) {
+        code = command_show(reply, show_ring_plan);
+    }
     json_decref(reply);
     return code;
 }
