@@ -66,6 +66,8 @@ END
 rustc --edition 2021 -D warnings --crate-name henge --crate-type rlib "$rust/src/lib.rs" -L "$library" -o libhenge.rlib
 rustc --edition 2021 -D warnings "$rust/examples/owners.rs" --extern henge=libhenge.rlib -L "$library" -o rust
 says 'cart:9 belongs to ["a", "b"]' ./rust
+rustc --edition 2021 -D warnings --test "$rust/src/lib.rs" -L "$library" -o own_tests
+says ' 0 failed' ./own_tests
 if [ -x "$HENGE_BIN/henge-http" ]; then
     with_admin=(--edition 2021 -D warnings --cfg 'feature="admin"' -L "$library" -L "$HENGE_BIN")
     rustc "${with_admin[@]}" --crate-name henge --crate-type rlib "$rust/src/lib.rs" -o libhenge.rlib

@@ -5,6 +5,7 @@ import math
 import multiprocessing
 import os
 import signal
+import subprocess
 import tempfile
 import threading
 import time
@@ -201,6 +202,27 @@ class Followers(Cluster):
         until(lambda: follower.refresh().is_running
               and follower.locate_many(KEYS, 2) == self.a.locate_many(KEYS, 2))
         return follower
+
+    def test_keys_are_refused_if_the_application_hashes_them(self):
+        follower = self.follow()
+        ring, control = self.path.with_name("ring"), self.path.with_name("control")
+        ring.write_text("version 1\nhash own\nmember b\npartitions 1\npartition 0 b\n")
+        with subprocess.Popen(["henged", "--insecure", "--preset", "local", "--bind", "127.0.0.1:0",
+                               "--weight", "0", "--name", "tool", "--control", control,
+                               "--join", self.a.member("a").address]) as tool:
+            try:
+                until(lambda: self.a.member("tool"))
+                until(lambda: not subprocess.call(
+                    ["henge", "-s", control, "ring", "install", ring, "--yes"]))
+                until(lambda: follower.refresh() and follower.installed_version() == 1
+                      and self.a.installed_version() == 1)
+            finally:
+                tool.terminate()
+        for source in self.a, follower:
+            self.assertEqual(source.locate_hash(7, 2).name, "b")
+            for call, keys in ((source.locate, "k"), (source.locate_many, ["k"]),
+                               (source.route_many, ["k"]), (source.owners, "k")):
+                self.assertRaisesRegex(henge.Error, "hashes keys itself", call, keys, 2)
 
     def test_a_publisher_without_a_majority_is_unhealthy(self):
         follower = self.follow()

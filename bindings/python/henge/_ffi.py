@@ -125,6 +125,7 @@ _HOLDING_GIL: dict[str, tuple[Any, ...]] = {
                                POINTER(_Endpoint)),
     "henge_view_route_many": (c_uint32, c_void_p, POINTER(c_uint64), c_size_t, c_size_t,
                               POINTER(_Route)),
+    "henge_ring_has_own_hash": (c_bool, c_void_p),
     "henge_ring_hash": (c_uint64, c_char_p, c_size_t),
     "henge_ring_walk": (c_size_t, c_void_p, c_uint64, c_size_t, POINTER(c_uint16)),
     "henge_members_at": (c_uint32, c_void_p, c_size_t, POINTER(_Member)),

@@ -49,6 +49,12 @@ def _hashes_of(keys: list[Key]) -> Iterable[int]:
     return map(_henge.henge_ring_hash, encoded, map(len, encoded))
 
 
+def _require_henge_hash(view: c_void_p) -> None:
+    if _henge.henge_ring_has_own_hash(_henge.henge_view_ring(view, 0)):
+        raise Error("the installed ring says that the application hashes keys itself; pass their "
+                    "hashes to locate_hash(), locate_hashes(), route_hashes() or owners_of_hash()")
+
+
 def _packed(keys: list[Any]) -> tuple[bytes, bytes]:
     """The keys one after another, and their sizes. Encoding strings together is much faster."""
     try:
@@ -165,7 +171,7 @@ class Lookups:
                 self._shortcut, key, len(key), replicas | LOCATE_NEARBY if nearby else replicas))
             if found is not None:
                 return found
-        return self.locate_hashes(_hashes_of([key]), replicas, nearby)[0]
+        return self._locate(_hashes_of([key]), replicas, nearby, of_keys=True)[0]
 
     def locate_hash(self, hashed: int, replicas: int, nearby: bool = False) -> Optional[Endpoint]:
         """Like locate(), for a 64-bit hash."""
@@ -185,16 +191,22 @@ class Lookups:
         found = [*map(self._endpoints.get, ids)]
         if found and all(found):
             return found
-        return self.locate_hashes(_hashes_of(batch), replicas, nearby)
+        return self._locate(_hashes_of(batch), replicas, nearby, of_keys=True)
 
     def locate_hashes(self, hashes: Iterable[int], replicas: int,
                       nearby: bool = False) -> list[Optional[Endpoint]]:
         """Like locate_many(), for 64-bit hashes."""
+        return self._locate(hashes, replicas, nearby, of_keys=False)
+
+    def _locate(self, hashes: Iterable[int], replicas: int, nearby: bool,
+                of_keys: bool) -> list[Optional[Endpoint]]:
         batch = _batch(hashes, replicas)
         found = (_Endpoint * len(batch))()
         flagged = replicas | LOCATE_NEARBY if nearby else replicas
 
         def look_up(view: c_void_p) -> list[Optional[Endpoint]]:
+            if of_keys:
+                _require_henge_hash(view)
             _require(_henge.henge_view_locate_many(view, batch, len(batch), flagged, found))
             cached = self._endpoints.get
             return [cached(raw.id) or self._endpoint(view, raw) for raw in found]
@@ -207,7 +219,7 @@ class Lookups:
         ids = self._ids_of(batch, replicas, 0, counts)
         found: list[Any] = [*map(self._owners.get, ids)]
         if not found or not all(found):
-            return self.route_hashes(_hashes_of(batch), replicas)
+            return self._route(_hashes_of(batch), replicas, of_keys=True)
         owners, each = iter(found), counts.raw
         if each.count(each[0]) == len(each):  # as is usual without pending owners
             return [[*route] for route in zip(*[owners] * each[0])]
@@ -215,6 +227,9 @@ class Lookups:
 
     def route_hashes(self, hashes: Iterable[int], replicas: int) -> list[list[Owner]]:
         """Like route_many(), for 64-bit hashes."""
+        return self._route(hashes, replicas, of_keys=False)
+
+    def _route(self, hashes: Iterable[int], replicas: int, of_keys: bool) -> list[list[Owner]]:
         batch = _batch(hashes, replicas)
         routes = (_Route * len(batch))()
 
@@ -226,6 +241,8 @@ class Lookups:
                          isinstance(entry, _RoutePending))
 
         def look_up(view: c_void_p) -> list[list[Owner]]:
+            if of_keys:
+                _require_henge_hash(view)
             status = _henge.henge_view_route_many(view, batch, len(batch), replicas, routes)
             if status != EMPTY:
                 _require(status)
@@ -240,15 +257,20 @@ class Lookups:
 
     def owners(self, key: Key, count: int) -> list[Member]:
         """The first `count` owners of a key, in order: fewer if there are fewer members."""
-        return self.owners_of_hash(key_hash(key), count)
+        return self._walk(key_hash(key), count, of_key=True)
 
     def owners_of_hash(self, hashed: int, count: int) -> list[Member]:
         """Like owners(), for a 64-bit hash."""
+        return self._walk(hashed, count, of_key=False)
+
+    def _walk(self, hashed: int, count: int, of_key: bool) -> list[Member]:
         _unsigned("a hash", hashed, 64)
         slots = (c_uint16 * count)()
         found = _Member()
 
         def walk(view: c_void_p) -> list[Member]:
+            if of_key:
+                _require_henge_hash(view)
             walked = _henge.henge_ring_walk(_henge.henge_view_ring(view, 0), hashed, count, slots)
             return [_member(found) for slot in slots[:walked]
                     if _henge.henge_members_by_slot(view, slot, byref(found)) == OK]

@@ -113,3 +113,45 @@ impl Section<'_> {
         unsafe { henge_view_installed_version(self.view) }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Config, Preset};
+    use std::{panic, ptr};
+
+    #[test]
+    fn a_lookup_of_a_key_panics_if_the_application_hashes_them() -> Result<(), Error> {
+        let mut config = Config::new(Preset::Local);
+        config.set("name", "a")?.set("bind", "127.0.0.1:0")?.set("insecure", "yes")?;
+        let node = Node::open(&mut config, 0)?;
+        let member = RingMember::new("a");
+        let texts = member.texts()?;
+        let raw = member.raw(&texts);
+        let spec = henge_ring_spec {
+            size_bytes: mem::size_of::<henge_ring_spec>(),
+            members: &raw,
+            members_count: 1,
+            has_own_hash: true,
+            ..Default::default()
+        };
+        // SAFETY: the node is open, and the spec outlives the call.
+        assert_eq!(unsafe { henge_node_install_ring_spec(node.0, 1, &spec, ptr::null_mut(), 0) }, OK);
+        let mut reader = node.reader()?;
+        let view = reader.section();
+        assert!(view.has_own_hash() && view.locate_all_hash(7, 1).current().count() == 1);
+        let lookups: [&dyn Fn(); 7] = [
+            &|| _ = view.owner(b"k"),
+            &|| _ = view.owners(b"k", 1),
+            &|| _ = view.locate(b"k", 1),
+            &|| _ = view.locate_many(&["k"], 1),
+            &|| _ = view.locate_all(b"k", 1),
+            &|| _ = view.locate_all_many(&["k"], 1),
+            &|| _ = view.route_many(&["k"], 1),
+        ];
+        for lookup in lookups {
+            assert!(panic::catch_unwind(panic::AssertUnwindSafe(lookup)).is_err());
+        }
+        Ok(())
+    }
+}

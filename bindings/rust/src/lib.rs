@@ -246,6 +246,7 @@ impl Section<'_> {
     }
 
     pub fn owner(&self, key: &[u8]) -> Option<Member<'_>> {
+        self.check_key_hash();
         self.owner_of_hash(key_hash(key))
     }
 
@@ -260,6 +261,7 @@ impl Section<'_> {
 
     /// The first owners of a key, in order: fewer than `count` if there are fewer members.
     pub fn owners(&self, key: &[u8], count: usize) -> impl Iterator<Item = Member<'_>> {
+        self.check_key_hash();
         self.owners_of_hash(key_hash(key), count)
     }
 

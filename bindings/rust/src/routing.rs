@@ -153,6 +153,22 @@ fn check_replicas(replicas: usize) {
 }
 
 impl Section<'_> {
+    /// Whether the installed ring says that the application hashes the keys itself. Every lookup that takes keys then
+    /// panics, because its result would be wrong. Use those that take hashes.
+    #[inline]
+    pub fn has_own_hash(&self) -> bool {
+        // SAFETY: the section is open, and a view always has a current ring.
+        unsafe { henge_ring_has_own_hash(henge_view_ring(self.view, HENGE_RING_CURRENT)) }
+    }
+
+    #[inline]
+    pub(crate) fn check_key_hash(&self) {
+        assert!(
+            !self.has_own_hash(),
+            "the installed ring says that the application hashes keys itself; look up their hashes"
+        );
+    }
+
     /// The endpoint of the member in a slot, whatever its status.
     pub fn endpoint(&self, slot: u16) -> Option<Endpoint> {
         let mut found = henge_endpoint::default();
@@ -177,6 +193,7 @@ impl Section<'_> {
     /// Panics if `replicas`, without [`NEARBY`], is 0 or exceeds [`OWNERS_MAX`].
     #[inline]
     pub fn locate(&self, key: &[u8], replicas: usize) -> Option<Endpoint> {
+        self.check_key_hash();
         self.locate_hash(key_hash(key), replicas)
     }
 
@@ -197,6 +214,7 @@ impl Section<'_> {
         replicas: usize,
     ) -> impl Iterator<Item = Option<Endpoint>> + 'a {
         check_replicas(replicas & !NEARBY);
+        self.check_key_hash();
         let look_up = move |batch: &[K], found: *mut henge_endpoint| {
             // SAFETY: the iterator borrows the section, and `found` has room for the batch. The call cannot fail.
             with_keys(batch, |keys| unsafe {
@@ -233,11 +251,18 @@ impl Section<'_> {
     /// exceeds [`OWNERS_MAX`].
     #[inline]
     pub fn locate_all(&self, key: &[u8], replicas: usize) -> Owners {
+        self.check_key_hash();
+        self.locate_all_hash(key_hash(key), replicas)
+    }
+
+    /// Like [`Section::locate_all`], for a hash.
+    #[inline]
+    pub fn locate_all_hash(&self, hash: u64, replicas: usize) -> Owners {
         check_replicas(replicas);
         let mut found = Owners(MaybeUninit::uninit());
         found.clear();
         // SAFETY: the section is open. The call fails only for an empty ring, and then writes nothing.
-        unsafe { henge_view_locate_all(self.view, key_hash(key), replicas, found.0.as_mut_ptr()) };
+        unsafe { henge_view_locate_all(self.view, hash, replicas, found.0.as_mut_ptr()) };
         found
     }
 
@@ -259,6 +284,7 @@ impl Section<'_> {
         function: impl FnMut(&Owners) -> R + 'a,
     ) -> impl Iterator<Item = R> + 'a {
         check_replicas(replicas);
+        self.check_key_hash();
         let look_up = move |batch: &[K], found: *mut Owners| {
             // SAFETY: as in `locate_many`, and `Owners` has the layout of its struct.
             let status = with_keys(batch, |keys| unsafe {
@@ -288,6 +314,7 @@ impl Section<'_> {
         replicas: usize,
     ) -> impl Iterator<Item = Route> + 'a {
         check_replicas(replicas);
+        self.check_key_hash();
         self.routes_of(keys, |key| key_hash(key.as_ref()), replicas)
     }
 
