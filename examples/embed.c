@@ -19,7 +19,11 @@ static int lookup(struct henge_reader *reader) {
     int owned = 0;
     henge_reader_begin(reader, &view);
     const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
-    for (int i = 0; i < 3; i++) {
+    const bool has_own_hash = henge_ring_has_own_hash(ring);
+    if (has_own_hash) {
+        fputs("embed: the cluster's ring places keys by another hash than henge's\n", stderr);
+    }
+    for (int i = 0; i < 3 && !has_own_hash; i++) {
         const uint64_t hash = henge_ring_hash(keys[i], strlen(keys[i]));
         if (henge_view_locate(view, hash, 3, &owner) == HENGE_OK) {
             printf("%-10s is owned by %s at %s\n", keys[i], henge_ring_name(ring, owner.slot),

@@ -79,6 +79,10 @@ static void serve(struct henge_follower *follower, int client) {
         return;
     }
     const struct henge_view *view = latest_view(follower);
+    if (henge_ring_has_own_hash(henge_view_ring(view, HENGE_RING_CURRENT))) {
+        dprintf(client, "%d - failed: the installed ring needs another hash\n", getpid());
+        return;
+    }
     if (henge_view_locate(view, henge_ring_hash(key, strlen(key)), REPLICAS, &owner) != HENGE_OK ||
         henge_members_by_slot(view, owner.slot, &server) != HENGE_OK) {
         dprintf(client, "%d - failed\n", getpid());
