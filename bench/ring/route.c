@@ -23,11 +23,12 @@ enum {
     VARIED_BYTES_MIN = 4,
     VARIED_BYTES_MAX = 32,
     SMALL_RINGS = 2,
+    OTHER_RINGS = 2,
     ROUNDS_MAX = 1000,
     WORKING_SET_BITS = 25,
     WORK_LINES = 16,
     LIBRARIES_MAX = 2,
-    CASES_MAX = 96
+    CASES_MAX = 128
 };
 
 enum mode { WARM, DEPENDENT, COLD, MODES_COUNT };
@@ -58,7 +59,7 @@ static const char help[] =
     "Measures nanoseconds from a 16-byte key to the address of the first live owner of three,\n"
     "compared with Maglev at equal work. --all adds how Maglev places replicas, and the lookup of\n"
     "a single owner with Maglev, jump hash and, in a build with libmemcached, ketama. It also\n"
-    "adds keys of other sizes, and rings of 10 and 100 members.\n\n"
+    "adds keys of other sizes, rings of 10 and 100 members, partitions, and a join.\n\n"
     "  --all        show every result, and a legend\n"
     "  --json       print one JSON object instead of the table\n"
     "  --members N  members, with 100 virtual nodes each, 1..10000 (1000)\n"
@@ -83,6 +84,8 @@ static const char legend[] =
     "  3 of Maglev   like locate_all: the flags and endpoints of three owners, from a second table\n"
     "  native        compiled for the processor, and without the library's hardening\n"
     "  tuned         native, with henge's vector hash in batches, and otherwise inlined\n"
+    "  partitions    an installed table of partitions instead of tokens\n"
+    "  one joins     while one more member is JOINING\n"
     "  library N     a follower in the Nth --library, which needs no critical section\n"
     "  Maglev, jump  a single owner, with henge's key hash and a flat array of addresses\n"
     "  ketama        libmemcached's, with MD5; at most 100 members, which is its limit\n"
@@ -201,12 +204,15 @@ static double time_round(const struct route_case *timed, size_t mode) {
     return row.value;
 }
 
-/* Compares each case with its reference among the methods of the same library and ring. */
+/* Compares each case with its reference among the methods of the same library and ring, or else
+ * among those of the main ring. */
 static void add_references(struct report_row *rows) {
     for (size_t i = 0; i < cases_count; i++) {
         const char *reference = cases[i].method->reference;
         for (size_t k = 0; reference != NULL && k < cases_count; k++) {
-            if (strcmp(cases[k].prefix, cases[i].prefix) == 0 &&
+            const bool is_other =
+                (cases[i].method->flags & METHOD_OTHER_RINGS) != 0 && cases[k].prefix[0] == '\0';
+            if ((is_other || strcmp(cases[k].prefix, cases[i].prefix) == 0) &&
                 strcmp(cases[k].method->name, reference) == 0) {
                 rows[i].reference = rows[k].name;
                 rows[i].reference_value = rows[k].value;
@@ -397,6 +403,23 @@ static bool add_small_rings(struct cluster clusters[SMALL_RINGS], const struct o
     return is_ready;
 }
 
+/* They have the same members as the main ring, whose Maglev is their reference. */
+static bool add_other_rings(struct route_node routers[OTHER_RINGS], struct route_tables tables,
+                            const struct options *options) {
+    static const char *const prefixes[OTHER_RINGS] = {"partitions: ", "one joins: "};
+    const struct route_cluster clusters[OTHER_RINGS] = {
+        {.members = options->members, .down = options->down, .ring = ROUTE_TABLE},
+        {.members = options->members, .down = options->down, .joining = 1}};
+    bool is_ready = true;
+    /* A table needs as many members as replicas. */
+    for (size_t i = options->members < ROUTE_REPLICAS; is_ready && i < OTHER_RINGS; i++) {
+        is_ready = route_node_open_as(&routers[i], &clusters[i]);
+        tables.reader = routers[i].reader;
+        is_ready = is_ready && add_linked_cases(&tables, METHOD_OTHER_RINGS, prefixes[i]);
+    }
+    return is_ready;
+}
+
 static const struct report_headline headlines[] = {
     {"locate, warm", "Key to a live owner's address", "Maglev"},
     {"locate, dependent", "  each call waits for the last", "Maglev"},
@@ -420,6 +443,8 @@ static const struct label labels[] = {
     {"*, moved by a join", "*, copies moved by a join"},
     {"10 members: *", "10 members: *"},
     {"100 members: *", "100 members: *"},
+    {"partitions: *", "partitions: *"},
+    {"one joins: *", "one joins: *"},
     {"*, 4 to 32 bytes", "*, 4 to 32 bytes"},
     {"* in batches", "* in batches"},
     {"live maglev", "Maglev at equal work"},
@@ -474,11 +499,13 @@ int main(int argc, char **argv) {
         working_set[i] = 1; /* untouched pages would all map the kernel's zero page */
     }
     struct cluster cluster = {0}, small[SMALL_RINGS] = {0};
+    struct route_node others[OTHER_RINGS] = {0};
     struct route_library libraries[LIBRARIES_MAX] = {0};
     struct report_row placement[ROUTE_PLACEMENT_ROWS];
     const bool is_ready = cluster_open(&cluster, options.members, options.down, options.batch) &&
                           add_linked_cases(&cluster.tables, 0, "") &&
                           add_small_rings(small, &options) &&
+                          add_other_rings(others, cluster.tables, &options) &&
                           add_library_cases(cluster.tables, &options, libraries) &&
                           route_placement_measure(&cluster.tables.peers, placement);
     if (is_ready) {
@@ -492,6 +519,9 @@ int main(int argc, char **argv) {
     }
     for (size_t i = 0; i < SMALL_RINGS; i++) {
         cluster_close(&small[i]);
+    }
+    for (size_t i = 0; i < OTHER_RINGS; i++) {
+        route_node_close(&others[i]);
     }
     cluster_close(&cluster);
     return is_ready ? 0 : 1;

@@ -31,5 +31,5 @@ const struct route_method route_bare_methods[] = {
     {"maglev", by_maglev, 0, NULL},
     {"maglev in batches", by_maglev_many, METHOD_BATCHED, NULL},
     {"jump", by_jump, 0, NULL},
-    {"ketama", by_ketama, METHOD_NEEDS_KETAMA, NULL},
+    {"ketama", by_ketama, METHOD_NEEDS_KETAMA | METHOD_SMALL_RINGS, NULL},
     {0}};

@@ -30,6 +30,7 @@ static void by_maglev(const struct route_tables *tables, const struct route_key 
 }
 
 const struct route_method route_inline_methods[] = {
-    {"inline_locate", by_henge, METHOD_FIRST_UP | METHOD_SMALL_RINGS, "native live maglev"},
+    {"inline_locate", by_henge, METHOD_FIRST_UP | METHOD_SMALL_RINGS | METHOD_OTHER_RINGS,
+     "native live maglev"},
     {"tuned maglev", by_maglev, METHOD_SMALL_RINGS, "native live maglev"},
     {0}};

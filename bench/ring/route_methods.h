@@ -32,9 +32,10 @@ enum route_method_flags {
     METHOD_BATCHED = 1 << 0,
     METHOD_FIRST_UP = 1 << 1, /* returns the address of the first of henge's owners that is up */
     METHOD_NEEDS_KETAMA = 1 << 2,
-    METHOD_DESCRIBED = 1 << 3,  /* takes each key as a pointer and a size */
-    METHOD_VARIED = 1 << 4,     /* the sizes are from 4 to 32 bytes */
-    METHOD_SMALL_RINGS = 1 << 5 /* is also timed with 10 and 100 members */
+    METHOD_DESCRIBED = 1 << 3,   /* takes each key as a pointer and a size */
+    METHOD_VARIED = 1 << 4,      /* the sizes are from 4 to 32 bytes */
+    METHOD_SMALL_RINGS = 1 << 5, /* is also timed with 10 and 100 members */
+    METHOD_OTHER_RINGS = 1 << 6  /* is also timed with partitions, and during a join */
 };
 
 struct route_method {

@@ -3,9 +3,12 @@
 #include "base/hash.h"
 #include "core/node/gossip_drivers.h"
 #include "core/node/gossip_node.h"
+#include "core/node/own_record.h"
 #include "core/runtime/runtime_internal.h"
+#include "henge/ring_spec.h"
 #include "membership/state/record_marks.h"
 #include "membership/wire/wire.h"
+#include "ring/partitions.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -26,7 +29,7 @@ static uint8_t *drop_packet(void *context, size_t *capacity_out) {
 static void announce(struct gossip_node *gossip, const struct route_cluster *cluster, size_t index,
                      enum henge_member_status status) {
     char name[32], zone[32];
-    const struct record_fields fields = {
+    struct record_fields fields = {
         .name = name,
         .name_bytes = (uint8_t)snprintf(name, sizeof(name), "node-%zu", index),
         .zone = zone,
@@ -42,6 +45,7 @@ static void announce(struct gossip_node *gossip, const struct route_cluster *clu
         .ring_state = index >= cluster->members   ? HENGE_RING_JOINING
                       : index < cluster->draining ? HENGE_RING_DRAINING
                                                   : HENGE_RING_ACTIVE};
+    boot_id_mark(fields.boot_id, &own_version);
     uint8_t record[RECORD_ENCODED_BYTES_MAX], message[MESSAGE_BYTES];
     struct bytes_writer writer = bytes_writer_of(record, sizeof(record));
     record_encode(&writer, &fields);
@@ -80,7 +84,40 @@ static bool has_members(struct henge_reader *reader, const struct route_cluster 
            not_up == cluster->down && not_serving == cluster->not_serving;
 }
 
-/* Installs the placement that the members advertise. */
+/* Gives each member the weight that it has in one of the rings. */
+static void weigh(struct henge_ring_member *members, size_t count, enum henge_ring_which which) {
+    for (size_t i = 0; i < count; i++) {
+        members[i].weight = ring_has_state(which, members[i].ring_state);
+    }
+}
+
+/* It has as many partitions as a managed topology would choose. */
+static bool install_table(struct henge_node *node, struct henge_ring_member *members,
+                          size_t count) {
+    static uint16_t tables[2][HENGE_RING_PARTITIONS_MAX * ROUTE_ZONES];
+    static struct partition_member equal[2 * ROUTE_MEMBERS_MAX];
+    for (size_t i = 0; i < count; i++) {
+        equal[i] = (struct partition_member){.zone = members[i].zone, .weight = 1};
+    }
+    const struct partition_layout layout = {
+        .members = equal, .members_count = (uint32_t)count, .replicas = ROUTE_ZONES};
+    struct henge_ring_spec spec = {.size_bytes = sizeof(spec),
+                                   .members = members,
+                                   .members_count = count,
+                                   .partitions = partitions_needed(&layout),
+                                   .replicas = ROUTE_ZONES};
+    for (enum henge_ring_which which = 0; which <= HENGE_RING_NEXT; which++) {
+        weigh(members, count, which);
+        if (henge_ring_spec_assign(&spec, tables[which], NULL, 0) != HENGE_OK) {
+            return false;
+        }
+        spec.table = tables[HENGE_RING_CURRENT];
+    }
+    spec.next_table = tables[HENGE_RING_NEXT];
+    return henge_node_install_ring_spec(node, 1, &spec, NULL, 0) == HENGE_OK;
+}
+
+/* Installs a ring of the members in the view. */
 static bool install(struct route_node *router, const struct route_cluster *cluster) {
     struct henge_ring_member *members =
         calloc(cluster->members + cluster->joining, sizeof(*members));
@@ -99,7 +136,9 @@ static bool install(struct route_node *router, const struct route_cluster *clust
         }
     }
     const bool is_installed =
-        henge_node_install_ring(router->node, 1, members, count, NULL, 0) == HENGE_OK;
+        cluster->ring == ROUTE_TABLE
+            ? install_table(router->node, members, count)
+            : henge_node_install_ring(router->node, 1, members, count, NULL, 0) == HENGE_OK;
     henge_view_unpin(view);
     free(members);
     return is_installed;

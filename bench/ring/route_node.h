@@ -11,7 +11,7 @@ enum { ROUTE_VNODES = 100, ROUTE_ZONES = 3, ROUTE_MEMBERS_MAX = 10000 };
 
 #define ROUTE_ROLE "store" /* of all members but the node itself */
 
-enum route_ring { ROUTE_GOSSIP, ROUTE_INSTALLED };
+enum route_ring { ROUTE_GOSSIP, ROUTE_INSTALLED, ROUTE_TABLE };
 
 /* The joiners come in addition to the members. The other states are those of the first members. */
 struct route_cluster {

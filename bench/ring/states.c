@@ -151,6 +151,8 @@ static const struct state {
     {"role, one joins", 3, .joining = 1, .has_role = true},
     {"follower, one joins", 3, .joining = 1, .is_follower = true},
     {"installed, one joins", 3, .joining = 1, .ring = ROUTE_INSTALLED},
+    {"table", 3, .ring = ROUTE_TABLE},
+    {"table, one joins", 3, .joining = 1, .ring = ROUTE_TABLE},
 };
 
 enum {
