@@ -48,5 +48,5 @@ if(HENGE_INSTALL)
         FILES_MATCHING PATTERN "*.[ch]" PATTERN "*.sim" PATTERN README.md)
     install(PROGRAMS quorum/check-reads quorum/practice.sh
         DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples/quorum COMPONENT development)
-    install(PROGRAMS check-redis DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development)
+    install(PROGRAMS check-redis import-ring DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development)
 endif()

@@ -94,6 +94,8 @@ target_link_libraries(ring_installer PRIVATE henge_static)
 add_dependencies(integration_tests ring_installer)
 henge_integration_test(chosen_tokens TIER ci SCRIPT chosen_tokens.py)
 henge_integration_test(lookup_stream TIER ci SCRIPT lookup_stream.py)
+henge_integration_test(ring_files TIER ci SANITIZED long SCRIPT ring_files.py)
+henge_integration_test(imported_peers TIER ci SANITIZED long SCRIPT imported_peers.py)
 henge_integration_test(explain TIER ci SANITIZED long
     SCRIPT explain.py ARGUMENTS $<TARGET_FILE:ring_installer>)
 henge_waits(5 http_clients handlers explain)
@@ -256,6 +258,9 @@ if(TARGET example_quorum)
         ARGUMENTS $<TARGET_FILE:example_quorum> ${hangs})
     henge_integration_test(quorum_front_end TIER ci SCRIPT quorum/front_end.py
         ARGUMENTS $<TARGET_FILE:example_quorum>)
+    henge_integration_test(quorum_imported_table TIER ci SANITIZED long SCRIPT quorum/imported_table.py
+        ARGUMENTS $<TARGET_FILE:example_quorum>)
+    henge_waits(15 quorum_imported_table)
     henge_waits(40 quorum_example)
     henge_waits(15 quorum_concurrency quorum_front_end)
 
