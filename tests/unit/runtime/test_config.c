@@ -285,7 +285,7 @@ Test(config, every_setting_is_described_once_and_can_be_read_back) {
     struct fixture untouched = config_fresh();
     fixture.config.ring_policy_overridden = 0; /* the values are the same, but now explicit */
     cr_assert_eq(memcmp(&untouched.config, &fixture.config, sizeof(fixture.config)), 0);
-    size_t others = 41; /* settings that are no numbers */
+    size_t others = 42; /* settings that are no numbers */
     cr_assert_eq(count, sizeof(number_keys) / sizeof(number_keys[0]) + others);
     cr_assert_null(henge_config_describe(SIZE_MAX));
 }
