@@ -36,6 +36,9 @@ struct partition_layout {
     uint32_t replicas;      /* 1..HENGE_ROUTE_OWNERS_MAX */
     uint32_t partitions;    /* a power of two, at most PARTITIONS_MAX */
     bool may_be_uneven;     /* rows only have to span the zones */
+    /* Changes few first owners, instead of balancing them for a failover. The previous table must
+     * be complete, and at least `replicas` members must have a weight. */
+    bool keeps_order;
 };
 
 /* Turns the previous table into the next, in place, moving as few replicas as it can. An entry that

@@ -109,7 +109,8 @@ static enum henge_status assign(struct memory *memory, const struct henge_ring_s
     const struct partition_layout layout = {.members = members,
                                             .members_count = (uint32_t)spec->members_count,
                                             .replicas = spec->replicas,
-                                            .partitions = spec->partitions};
+                                            .partitions = spec->partitions,
+                                            .keeps_order = spec->table != NULL};
     const enum henge_status status = partitions_assign(memory, &layout, table);
     if (status == HENGE_OK) {
         memcpy(table_out, table, table_bytes);

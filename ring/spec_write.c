@@ -65,6 +65,30 @@ static bool check_table(const struct henge_ring_spec *spec, const uint16_t *tabl
     return true;
 }
 
+static const char *role_of(const struct henge_ring_member *member) {
+    return member->role != NULL ? member->role : "";
+}
+
+/* A role cannot have a part of a table, so one owner with another role would empty its rings. */
+static bool check_roles(const struct henge_ring_spec *spec, const uint16_t *table, char *reason,
+                        size_t capacity) {
+    if (table == NULL) {
+        return true;
+    }
+    const struct henge_ring_member first = ring_caller_member(spec->members, spec->table[0]);
+    for (size_t i = 0; i < cells_of(spec); i++) {
+        const struct henge_ring_member owner = ring_caller_member(spec->members, table[i]);
+        if (strcmp(role_of(&first), role_of(&owner)) != 0) {
+            snprintf(reason, capacity,
+                     "all owners in a table need the same role, or that role's ring would be "
+                     "empty, but '%s' has \"%s\" and '%s' has \"%s\"",
+                     first.name, role_of(&first), owner.name, role_of(&owner));
+            return false;
+        }
+    }
+    return true;
+}
+
 bool ring_spec_take(const struct henge_ring_spec *given, struct henge_ring_spec *spec_out,
                     char *reason_out, size_t reason_bytes) {
     const size_t first_bytes = CALLER_STRUCT_FIRST_BYTES(struct henge_ring_spec, unused);
@@ -81,7 +105,9 @@ bool ring_spec_take(const struct henge_ring_spec *given, struct henge_ring_spec 
     return member_list_check(spec_out->members, spec_out->members_count, reason_out,
                              reason_bytes) &&
            check_table(spec_out, spec_out->table, "table", reason_out, reason_bytes) &&
-           check_table(spec_out, spec_out->next_table, "next table", reason_out, reason_bytes);
+           check_table(spec_out, spec_out->next_table, "next table", reason_out, reason_bytes) &&
+           check_roles(spec_out, spec_out->table, reason_out, reason_bytes) &&
+           check_roles(spec_out, spec_out->next_table, reason_out, reason_bytes);
 }
 
 /* --- Encoding an imported spec --- */

@@ -10,6 +10,7 @@
  *      at a time, preferring members that are peers already. It then moves up to a quarter as much
  *      again to relieve those that are close to a limit on load or peers.
  *   4. order.c orders each row, balancing the primaries both with all members up and with one down.
+ *      For an imported table, keep_order.c preserves the previous order instead.
  *
  * The zone rules always hold. The limits on load, peers and movement are targets of a heuristic:
  * very unequal weights or zones can make them unreachable, and peers then give way to load. */
@@ -62,7 +63,11 @@ enum henge_status partitions_assign(struct memory *memory, const struct partitio
         memset(table, 0xff, (size_t)layout->partitions * layout->replicas * sizeof(*table));
     } else if (assignment_open(&assignment, memory, layout, &shares, table)) {
         assignment_move_replicas(&assignment);
-        assignment_order_owners(&assignment);
+        if (layout->keeps_order) {
+            assignment_keep_order(&assignment);
+        } else {
+            assignment_order_owners(&assignment);
+        }
         write_table(&assignment, table);
         memory_release(memory, assignment.block, assignment.block_bytes, HENGE_MEMORY_RING);
     } else {

@@ -36,7 +36,8 @@ struct bounds {
 struct owner {
     int64_t step, primary_step; /* the fill of one replica, and of one primary */
     uint32_t load, primaries;
-    uint32_t first_cell; /* a cell is partition * ROW_WIDTH + position */
+    uint32_t previous_load, previous_primaries; /* only with keeps_order */
+    uint32_t first_cell;                        /* a cell is partition * ROW_WIDTH + position */
     uint16_t zone, peers_count;
     uint32_t piece; /* the most partitions that it receives in one move */
     uint32_t primaries_max;
@@ -52,6 +53,7 @@ struct assignment {
     uint32_t partitions, replicas, width;
     uint32_t peers_max, links_capacity;
     bool is_small;        /* too few members for any to exceed peers_max */
+    bool keeps_order;     /* as in struct partition_layout */
     bool has_uneven_rows; /* some rows were left above the zone quota */
     int64_t tolerance;    /* the fill above FULL that is acceptable */
     int64_t moved;        /* replicas that their owners do not have in `previous` */
@@ -99,5 +101,13 @@ void assignment_sort_scratch(struct assignment *assignment, uint32_t count);
 void assignment_move_replicas(struct assignment *assignment);
 /* order.c: decides their order. */
 void assignment_order_owners(struct assignment *assignment);
+/* Moves owners that repeat a zone behind those that do not. */
+void assignment_put_repeats_last(const struct assignment *assignment, struct row *row);
+/* Makes the owner at this position the primary of a row that has been counted. */
+void assignment_make_first(struct assignment *assignment, struct row *row, uint32_t position);
+/* Brings each member down to its primaries_max, where that is possible. */
+void assignment_shed_primaries(struct assignment *assignment);
+/* keep_order.c: replaces assignment_order_owners if the layout has keeps_order. */
+void assignment_keep_order(struct assignment *assignment);
 
 #endif

@@ -23,6 +23,7 @@ enum {
 #define MOVE_PRICE (2 * PERMILLE) /* favors long runs */
 #define LINK_PRICE (2 * PERMILLE)
 #define ABOVE_HIGH_PRICE (40 * PERMILLE)
+#define FIRST_OWNER_PRICE (100 * PERMILLE) /* see displaces_first */
 #define OPTIONAL_GAIN_MIN (20 * PERMILLE)
 #define HEAVY_LINK (120 * PERMILLE) /* of the smaller member's share */
 enum { CHEAP_PEERS = 18 };          /* out of PARTITION_PEERS_MAX */
@@ -65,6 +66,16 @@ static int64_t excess(int64_t value, int64_t limit) {
 
 static uint16_t owner_of(const struct assignment *assignment, uint32_t cell) {
     return assignment->rows[cell / ROW_WIDTH].owners[cell % ROW_WIDTH];
+}
+
+/* Whether moving this cell would change a first owner that is to be kept. */
+static bool displaces_first(const struct assignment *assignment, uint32_t cell) {
+    return assignment->keeps_order && cell % ROW_WIDTH == 0 && assignment->width > 1;
+}
+
+/* Such cells form separate groups, because they have another price. */
+static uint64_t group_of_cell(const struct assignment *assignment, uint32_t cell) {
+    return assignment->group_of[cell / ROW_WIDTH] + displaces_first(assignment, cell);
 }
 
 /* The price of a member's link number `peers`, counting from 1. */
@@ -187,6 +198,8 @@ static void consider(const struct search *search, struct group group, uint16_t m
         if (move.count > tried) {
             tried = move.count;
             move.cost = load_cost(donor, receiver, move.count);
+            move.cost +=
+                donor != NULL && displaces_first(assignment, move.cell) ? FIRST_OWNER_PRICE : 0;
             /* Filling a vacancy removes no link, so links can only add to its cost. */
             move.cost += donor != NULL || move.cost < best->cost ? links_cost(search, &move) : 0;
             *best = move.cost < best->cost ? move : *best;
@@ -253,7 +266,7 @@ static uint32_t list_groups(const struct assignment *assignment, const struct ow
     uint64_t hashes[GROUPS_MAX];
     uint32_t count = 0;
     for (uint32_t cell = owner->first_cell; cell != NO_CELL; cell = assignment->next_cell[cell]) {
-        const uint64_t hash = assignment->group_of[cell / ROW_WIDTH];
+        const uint64_t hash = group_of_cell(assignment, cell);
         uint32_t i = count;
         while (i > 0 && hashes[i - 1] != hash) {
             i--;
@@ -319,12 +332,12 @@ static struct move best_pull(struct search *search, uint16_t member) {
 }
 
 static void make_move(struct assignment *assignment, struct move move) {
-    const uint64_t group = assignment->group_of[move.cell / ROW_WIDTH];
+    const uint64_t group = group_of_cell(assignment, move.cell);
     uint32_t *next = &assignment->owners[owner_of(assignment, move.cell)].first_cell;
     while (*next != NO_CELL && move.count > 0) {
         const uint32_t cell = *next;
         /* The rules are checked again, because two groups could have the same hash. */
-        if (assignment->group_of[cell / ROW_WIDTH] == group &&
+        if (group_of_cell(assignment, cell) == group &&
             assignment_fits(assignment, cell, move.receiver)) {
             *next = assignment->next_cell[cell];
             assignment_give(assignment, cell, move.receiver);
@@ -508,5 +521,7 @@ void assignment_move_replicas(struct assignment *assignment) {
         relieve_member(&search, (uint16_t)i,
                        necessary > 0 ? necessary * (100 + RELIEF_PERCENT) / 100 : UNLIMITED);
     }
-    improve(&search, necessary * (100 + SPARE_PERCENT) / 100);
+    if (!assignment->keeps_order) { /* optional moves would displace first owners */
+        improve(&search, necessary * (100 + SPARE_PERCENT) / 100);
+    }
 }

@@ -32,8 +32,7 @@ static void promote(struct row *row, uint32_t from, uint32_t to) {
     row->owners[to] = member;
 }
 
-/* Moves owners that repeat a zone behind those that do not. */
-static void put_repeats_last(const struct assignment *assignment, struct row *row) {
+void assignment_put_repeats_last(const struct assignment *assignment, struct row *row) {
     for (uint32_t to = 1; to < assignment->shares->spread; to++) {
         uint32_t from = to;
         while (from + 1 < assignment->width &&
@@ -109,7 +108,7 @@ static bool choose_order(const struct assignment *assignment, struct row *row) {
     }
     promote(row, best.first, 0);
     promote(row, best.second + (best.second < best.first), 1);
-    put_repeats_last(assignment, row);
+    assignment_put_repeats_last(assignment, row);
     return best.first != 0 || best.second != 1;
 }
 
@@ -158,6 +157,13 @@ static bool reorder_strained(struct assignment *assignment) {
     return has_changed;
 }
 
+void assignment_make_first(struct assignment *assignment, struct row *row, uint32_t position) {
+    count_row(assignment, row, -1);
+    promote(row, position, 0);
+    assignment_put_repeats_last(assignment, row);
+    count_row(assignment, row, 1);
+}
+
 /* Makes each member on the path from the search's root the primary of the partition through which
  * it was reached. */
 static void augment(struct assignment *assignment, uint16_t root, uint16_t member) {
@@ -168,10 +174,7 @@ static void augment(struct assignment *assignment, uint16_t root, uint16_t membe
         while (row->owners[position] != member) {
             position++;
         }
-        count_row(assignment, row, -1);
-        promote(row, position, 0);
-        put_repeats_last(assignment, row);
-        count_row(assignment, row, 1);
+        assignment_make_first(assignment, row, position);
         member = former;
     }
 }
@@ -214,7 +217,7 @@ void assignment_order_owners(struct assignment *assignment) {
     }
     for (uint32_t i = 0; i < assignment->partitions; i++) {
         if (shares->spread < assignment->width) {
-            put_repeats_last(assignment, &assignment->rows[i]);
+            assignment_put_repeats_last(assignment, &assignment->rows[i]);
         }
         count_row(assignment, &assignment->rows[i], 1);
     }
@@ -224,6 +227,11 @@ void assignment_order_owners(struct assignment *assignment) {
          pass++) {
         find_inherited_max(assignment);
     }
+    assignment_shed_primaries(assignment);
+}
+
+void assignment_shed_primaries(struct assignment *assignment) {
+    const struct partition_shares *shares = assignment->shares;
     memset(assignment->visits, 0xff, shares->members_count * sizeof(*assignment->visits));
     for (uint32_t i = 0; i < shares->owners; i++) {
         const uint16_t member = shares->by_zone[i].member;

@@ -343,6 +343,7 @@ bool assignment_open(struct assignment *assignment, struct memory *memory,
         .replicas = layout->replicas,
         .width = shares->width,
         .peers_max = peers_max,
+        .keeps_order = layout->keeps_order,
         .is_small = shares->owners <= peers_max + 1,
         .links_capacity = shares->owners < 2 * peers_max ? shares->owners : 2 * peers_max};
     assignment->block_bytes = lay_out(assignment, NULL);

@@ -4,6 +4,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { MEMBERS_MAX = 101, CELLS_MAX = 3 * 16384 };
 
@@ -163,6 +164,10 @@ Test(spec, an_invalid_one_is_refused_with_the_cause) {
     use_table(table, 4, 2);
     spec.next_table = (const uint16_t[]){0, 1, 1, 2, 2, 2, 0, 2};
     expect_invalid("partition 2 of the next table lists 'm997' twice");
+    use_table(table, 4, 2);
+    spec.next_table = next_table;
+    members[0].role = members[1].role = members[2].role = "store";
+    expect_invalid("'m999' has \"store\" and 'm996' has \"\"");
     use_table(table, 1, 9);
     expect_invalid("1 to 8 replicas");
     use_table(NULL, 4, 2);
@@ -268,6 +273,99 @@ Test(spec, a_balanced_table_grows_by_little_more_than_the_minimum) {
             cr_expect_leq(ratio, 1.25, "%zu members, kind %u: %f", counts[i], kind, ratio);
         }
     }
+}
+
+/* Assigns the table in place. Returns the part of the rows that get another first owner, and counts
+ * each member's part. */
+static double first_owners_moved(uint16_t *rows, double shares_out[MEMBERS_MAX]) {
+    static uint16_t after[CELLS_MAX];
+    const size_t width = spec.replicas, cells = spec.partitions * width;
+    double moved = 0;
+    cr_assert_eq(henge_ring_spec_assign(&spec, after, NULL, 0), HENGE_OK);
+    memset(shares_out, 0, MEMBERS_MAX * sizeof(*shares_out));
+    for (size_t i = 0; i < cells; i += width) {
+        moved += after[i] != rows[i];
+        shares_out[after[i]] += 1.0 / spec.partitions;
+    }
+    memcpy(rows, after, cells * sizeof(*rows));
+    return moved / spec.partitions;
+}
+
+static void expect_no_change(void) {
+    static uint16_t after[CELLS_MAX];
+    cr_assert_eq(henge_ring_spec_assign(&spec, after, NULL, 0), HENGE_OK);
+    cr_expect_arr_eq(after, spec.table, (size_t)spec.partitions * spec.replicas * sizeof(*after));
+}
+
+/* A join and then a removal, each of which must move the first owners of one share. */
+static void check_first_owners(size_t count, uint32_t replicas, bool has_zones, bool is_scattered) {
+    static uint16_t rows[CELLS_MAX];
+    double shares[MEMBERS_MAX];
+    begin();
+    for (size_t i = 0; i < MEMBERS_MAX && !has_zones; i++) {
+        members[i].zone = NULL;
+    }
+    for (size_t i = 0; i < (size_t)16384 * replicas; i++) {
+        const size_t first = is_scattered ? i / replicas : i / replicas * count / 16384;
+        rows[i] = (uint16_t)((first + i % replicas) % count);
+    }
+    use_table(rows, 16384, replicas);
+    spec.members_count = count;
+    expect_no_change();
+    spec.members_count++;
+    const double joined = first_owners_moved(rows, shares) * (double)(count + 1);
+    cr_expect_leq(joined, 1.25, "%zu members, %u replicas: %f", count, replicas, joined);
+    cr_expect_gt(shares[count] * (double)(count + 1), 0.7, "%zu members: %f", count,
+                 shares[count] * (double)(count + 1));
+    for (size_t i = 0; i <= count; i++) {
+        cr_expect_lt(shares[i] * (double)(count + 1), 1.06, "%zu members: %f", count,
+                     shares[i] * (double)(count + 1));
+    }
+    const double share = shares[0];
+    members[0].weight = 0;
+    const double removed = first_owners_moved(rows, shares) / share;
+    cr_expect_leq(removed, count < 30 ? 1.5 : 2, "%zu members, %u replicas: %f", count, replicas,
+                  removed);
+}
+
+Test(spec, few_more_first_owners_change_than_must) {
+    static const size_t counts[] = {3, 6, 15, 99};
+    for (size_t i = 0; i < sizeof(counts) / sizeof(*counts); i++) {
+        for (uint32_t kind = 0; kind < 8; kind++) {
+            check_first_owners(counts[i], 2 + kind / 4, kind % 2 == 0, kind / 2 % 2 == 0);
+        }
+    }
+}
+
+Test(spec, first_owners_follow_a_change_of_weight) {
+    static uint16_t rows[3 * 4096];
+    double shares[MEMBERS_MAX];
+    for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+        rows[i] = (uint16_t)((i / 3 + i % 3) % 8);
+        members[i % 8].zone = NULL;
+    }
+    use_table(rows, 4096, 3);
+    spec.members_count = 8;
+    for (members[0].weight = 2; members[0].weight > 0; members[0].weight--) {
+        cr_expect_leq(first_owners_moved(rows, shares), 1.25 * (2.0 / 9 - 1.0 / 8));
+        const double load = shares[0] * (7 + members[0].weight) / members[0].weight;
+        cr_expect(load > 0.9 && load < 1.1, "%f", load);
+    }
+}
+
+Test(spec, the_replicas_of_a_redis_cluster_do_not_become_primaries) {
+    static uint16_t rows[2 * 4096];
+    double shares[MEMBERS_MAX];
+    for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+        rows[i] = (uint16_t)(i / 2048 * 2 + i % 2);
+        members[i % 9].zone = NULL;
+    }
+    use_table(rows, 4096, 2);
+    spec.members_count = 8;
+    expect_no_change();
+    spec.members_count = 9;
+    cr_expect_leq(first_owners_moved(rows, shares), 1.05 / 9);
+    cr_expect_eq(shares[1] + shares[3] + shares[5] + shares[7], 0);
 }
 
 Test(spec, growth_needs_a_power_of_two_and_enough_members) {
