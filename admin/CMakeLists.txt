@@ -49,7 +49,7 @@ henge_tool_parts(admin_requests
     requests/config_request.c requests/down_sample.c requests/key_requests.c requests/messages.c
     requests/metrics_text.c requests/reload.c requests/remote.c
     requests/requests.c requests/gossip_stop.c requests/stop_request.c
-    requests/member_stores.c requests/ring_requests.c
+    requests/member_stores.c requests/ring_check.c requests/ring_requests.c
     requests/transfers_drain.c requests/transfers_give_up.c
     requests/transfers_init.c requests/transfers_metric.c support/callback.c)
 henge_without_replication(admin_requests requests/hooks_absent.c)

@@ -187,6 +187,36 @@ static bool place_all(struct side *side, const json_t *entries, struct reason *r
     return true;
 }
 
+static bool has_table(const struct ring_plan *plan) {
+    return plan->installed != NULL && plan->installed->table != NULL;
+}
+
+/* A table has its own number of owners, of which the stores may use only the first ones. */
+static size_t table_owners(const struct ring_plan *plan) {
+    const uint32_t listed = plan->installed->replicas, stored = plan->stores_replicas;
+    return stored != 0 && stored < listed ? stored : listed;
+}
+
+/* Returns what the cluster's member of that name advertises, or else the defaults. All owners in a
+ * table have one role, and a table without a role stays so. */
+static struct henge_ring_member member_to_add(const struct ring_plan *plan, const char *name) {
+    const char *role = has_table(plan) ? plan->members[plan->installed->table[0]].role : NULL;
+    struct henge_ring_member member = {.size_bytes = sizeof(member),
+                                       .name = name,
+                                       .zone = "",
+                                       .role = role,
+                                       .vnodes = plan->vnodes};
+    for (size_t i = 0; plan->advertised != NULL && i < plan->advertised->members_count; i++) {
+        if (strcmp(plan->advertised->members[i].name, name) == 0) {
+            member = plan->advertised->members[i];
+        }
+    }
+    member.role = role != NULL && role[0] == '\0' ? role : member.role;
+    member.weight = member.weight > 0 ? member.weight : 1;
+    member.ring_state = HENGE_RING_ACTIVE;
+    return member;
+}
+
 static bool add_all(struct side *side, const struct ring_plan *plan, const json_t *entries,
                     struct reason *reason) {
     size_t index;
@@ -200,19 +230,12 @@ static bool add_all(struct side *side, const struct ring_plan *plan, const json_
             return reason_set(reason, "add: \"%.64s\" needs a name, and a weight from 0 to %d",
                               name, WEIGHT_MAX);
         }
-        side->members[side->count++] =
-            (struct henge_ring_member){.size_bytes = sizeof(*side->members),
-                                       .name = name,
-                                       .zone = json_text(entry, "zone", ""),
-                                       .vnodes = plan->vnodes,
-                                       .weight = (uint16_t)weight_of(entry),
-                                       .ring_state = HENGE_RING_ACTIVE};
+        struct henge_ring_member member = member_to_add(plan, name);
+        member.zone = json_text(entry, "zone", member.zone);
+        member.weight = (uint16_t)json_number(entry, "weight", member.weight);
+        side->members[side->count++] = member;
     }
     return true;
-}
-
-static bool has_table(const struct ring_plan *plan) {
-    return plan->installed != NULL && plan->installed->table != NULL;
 }
 
 static bool side_init(struct side *side, const struct ring_plan *plan, size_t added,
@@ -432,7 +455,8 @@ static json_t *sides_build(struct side *before, struct side *after, const struct
         struct henge_ring_spec changed = *plan->installed;
         changed.members = after->members;
         changed.members_count = after->count;
-        const struct table_plan table = {plan->parameters, plan->installed, plan->version};
+        const struct table_plan table = {plan->parameters, plan->installed, plan->version,
+                                         table_owners(plan)};
         return table_plan_json(&table, &changed, json_flag(request, "with_file"), &before->ring,
                                &after->ring, reason);
     }
@@ -460,8 +484,8 @@ json_t *ring_plan_json(const struct ring_plan *plan, const json_t *request,
         !check_list(request, "weights", JSON_OBJECT, reason_out)) {
         return NULL;
     }
-    const int64_t owners =
-        has_table(plan) ? plan->installed->replicas : json_number(request, "count", OWNERS_DEFAULT);
+    const int64_t owners = has_table(plan) ? (int64_t)table_owners(plan)
+                                           : json_number(request, "count", OWNERS_DEFAULT);
     if (owners < 1 || owners > HENGE_ROUTE_OWNERS_MAX) {
         reason_set(reason_out, "the number of owners must be 1 to %d", HENGE_ROUTE_OWNERS_MAX);
         return NULL;

@@ -20,8 +20,10 @@ struct ring_plan {
     uint16_t vnodes;        /* of members that are added */
     bool has_token_choices; /* likewise */
     enum ring_plan_source source;
-    const struct henge_ring_spec *installed; /* which has those members; or NULL */
-    uint64_t version;                        /* of that ring */
+    const struct henge_ring_spec *installed;  /* which has those members; or NULL */
+    uint64_t version;                         /* of that ring */
+    const struct henge_ring_spec *advertised; /* the cluster's members, listed or not; or NULL */
+    uint32_t stores_replicas;                 /* 0: there are no stores */
 };
 
 /* The request, in which each part may be missing:
@@ -45,7 +47,9 @@ struct ring_plan {
  *     share          the member's part of the hash space
  *     replicas       the member's part of all copies
  *
- * For an installed table, "count" is its number of owners, and table_plan.h adds more fields.
+ * An added member has what the cluster's member of that name advertises, unless the request says
+ * otherwise. For an installed table, "count" is its number of owners, or the stores' replicas if
+ * those are fewer, and table_plan.h adds more fields.
  *
  * NULL with the reason if the request is not valid. It names the wrong part, as add[1].weight. */
 json_t *ring_plan_json(const struct ring_plan *plan, const json_t *request,

@@ -38,7 +38,6 @@ static void put_file(json_t *document, struct henge_ring_spec spec, const uint16
     free(text);
 }
 
-/* The assignment also reorders the owners of a balanced table, which copies nothing. */
 static bool copies_data(const struct henge_ring *from, const struct henge_ring *to, size_t owners) {
     struct henge_ring_diff_sum sum;
     return henge_ring_diff(from, to, owners, NULL, 0, &sum) == HENGE_OK && sum.copies > 0;
@@ -61,6 +60,10 @@ json_t *table_plan_json(const struct table_plan *plan, const struct henge_ring_s
                                "with the file from 'henge ring --export FILE --next'");
         return NULL;
     }
+    uint64_t version = 0;
+    if (with_file && !ring_file_next_version(plan->version, &version, reason_out)) {
+        return NULL;
+    }
     uint16_t *table = calloc((size_t)spec->partitions * spec->replicas, sizeof(*table));
     struct henge_ring *repaired = NULL;
     json_t *document = NULL;
@@ -71,12 +74,12 @@ json_t *table_plan_json(const struct table_plan *plan, const struct henge_ring_s
         const bool needs_repair = copies_data(*before_out, repaired, spec->replicas);
         if (assign(plan, *changed, needs_repair ? table : spec->table, table, after_out,
                    reason_out)) {
-            document = needs_repair ? repair_json(*before_out, repaired, *after_out, spec->replicas)
+            document = needs_repair ? repair_json(*before_out, repaired, *after_out, plan->owners)
                                     : json_object();
         }
     }
     if (document != NULL && with_file) {
-        put_file(document, *changed, table, plan->version + 1);
+        put_file(document, *changed, table, version);
     }
     henge_ring_destroy(repaired);
     free(table);

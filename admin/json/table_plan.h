@@ -11,6 +11,7 @@ struct table_plan {
     const struct henge_ring_parameters *parameters;
     const struct henge_ring_spec *installed;
     uint64_t version; /* of that ring */
+    size_t owners;    /* for which to count the copies */
 };
 
 /* `changed` is plan->installed with other zones and weights, and with any new members at the end.

@@ -1,14 +1,13 @@
 /* ring_requests.c - see ring_requests.h. */
 #include "admin/requests/ring_requests.h"
 #include "admin/common/json_tools.h"
-#include "admin/json/ring_load.h"
 #include "admin/json/ring_plan.h"
 #include "admin/requests/member_stores.h"
 #include "admin/requests/node_changes.h"
+#include "admin/requests/ring_check.h"
 #include "admin/requests/state.h"
 #include "admin/ring_file/ring_file.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -98,140 +97,13 @@ json_t *ring_plan_request(struct henge_admin *admin, const struct henge_view *vi
                                              : source.installed != NULL  ? RING_PLAN_INSTALLED
                                                                          : RING_PLAN_GOSSIP,
                                    .installed = source.installed,
+                                   .advertised = &source.advertised,
+                                   .stores_replicas = stores_replicas(view),
                                    .version = henge_view_installed_version(view)};
     return source_close(&source, ring_plan_json(&plan, request, &reason), &reason);
 }
 
 /* --- ring check --- */
-
-static bool changes_roles(const struct henge_ring_spec *old, const struct henge_ring_spec *new) {
-    json_t *roles = json_object();
-    bool has_changed = false;
-    for (size_t i = 0; i < old->members_count; i++) {
-        (void)json_object_set_new_nocheck(roles, old->members[i].name,
-                                          json_string_nocheck(old->members[i].role));
-    }
-    for (size_t i = 0; i < new->members_count; i++) {
-        const char *role = new->members[i].role != NULL ? new->members[i].role : "";
-        has_changed |= strcmp(json_text(roles, new->members[i].name, role), role) != 0;
-    }
-    json_decref(roles);
-    return has_changed;
-}
-
-static json_t *unknown_members(const struct henge_view *view, const struct henge_ring_spec *spec) {
-    json_t *names = json_array();
-    struct henge_member member;
-    for (size_t i = 0; i < spec->members_count; i++) {
-        if (henge_members_find(view, spec->members[i].name, &member) != HENGE_OK) {
-            json_append_text(names, spec->members[i].name);
-        }
-    }
-    return names;
-}
-
-static size_t replicas_to_compare(const struct henge_view *view, const struct henge_ring_spec *old,
-                                  const struct henge_ring_spec *new) {
-    const uint32_t listed = old->replicas > new->replicas ? old->replicas : new->replicas;
-    const uint32_t stored = stores_replicas(view);
-    return listed != 0 ? listed : stored != 0 ? stored : RING_LOAD_REPLICAS;
-}
-
-static json_t *moves_json(const struct henge_ring *from, const struct henge_ring *to,
-                          size_t count) {
-    json_t *moves = json_object();
-    ring_load_put_moves(moves, from, to, count);
-    return moves;
-}
-
-/* Names some of the next owners that lack data. Returns false if there may be any. */
-static bool put_waiting(json_t *document, const struct henge_view *view) {
-    enum { NAMED = 100 };
-    const struct henge_ring *next = henge_view_ring(view, HENGE_RING_NEXT);
-    uint16_t slots[NAMED];
-    size_t count = 0;
-    if (henge_view_next_owners_waiting(view, slots, NAMED, &count) != HENGE_OK) {
-        return false;
-    }
-    json_t *names = json_array();
-    for (size_t i = 0; i < count && i < NAMED; i++) {
-        json_append_text(names, henge_ring_name(next, slots[i]));
-    }
-    json_put(document, "waiting_for", names);
-    return count == 0;
-}
-
-/* Data is in place for the view's current ring, and is being copied for its next one. Any other
- * owners would be without it. */
-static json_t *compare(const struct henge_view *view, const struct henge_ring_spec *old,
-                       const struct henge_ring_spec *new, struct henge_ring *const rings[2],
-                       bool has_roles) {
-    const size_t count = replicas_to_compare(view, old, new);
-    const struct henge_ring *current = rings[HENGE_RING_CURRENT];
-    json_t *now = moves_json(henge_view_ring(view, HENGE_RING_CURRENT), current, count);
-    json_t *from_next = moves_json(henge_view_ring(view, HENGE_RING_NEXT), current, count);
-    const bool moves_now = json_number(now, "moves", 1) > 0;
-    const bool completes_change = moves_now && json_number(from_next, "moves", 1) == 0;
-    const bool has_other_hash = old->has_own_hash != new->has_own_hash;
-    const bool has_other_roles = has_roles && changes_roles(old, new);
-    json_t *document = json_object();
-    const bool has_data = !moves_now || (completes_change && put_waiting(document, view));
-    json_decref(from_next);
-    json_put_u64(document, "count", count);
-    json_put(document, "now", now);
-    json_put(document, "next", moves_json(current, rings[HENGE_RING_NEXT], count));
-    json_put_bool(document, "changes_hash", has_other_hash);
-    json_put_bool(document, "changes_roles", has_other_roles);
-    json_put_bool(document, "completes_change", completes_change);
-    json_put_bool(document, "needs_confirmation", !has_data || has_other_hash || has_other_roles);
-    json_put(document, "unknown_members", unknown_members(view, new));
-    return document;
-}
-
-/* Nodes would keep their previous ring instead of one with too many points. */
-static bool check_points(const struct henge_ring_spec *spec, enum henge_ring_which which,
-                         uint32_t points_max, struct reason *reason) {
-    const enum henge_ring_state absent =
-        which == HENGE_RING_CURRENT ? HENGE_RING_JOINING : HENGE_RING_DRAINING;
-    const bool is_derived = spec->table == NULL && spec->tokens_count == 0;
-    size_t points = 0;
-    for (size_t i = 0; is_derived && i < spec->members_count; i++) {
-        const struct henge_ring_member *member = &spec->members[i];
-        points += member->ring_state != absent ? (size_t)member->vnodes * member->weight : 0;
-    }
-    for (size_t i = 0; i < spec->tokens_count; i++) {
-        points += spec->members[spec->tokens[i].member].ring_state != absent;
-    }
-    return points <= points_max ||
-           reason_set(reason, "the ring has %zu tokens, but ring.points_max is %u", points,
-                      points_max);
-}
-
-/* Returns NULL with the reason. */
-static json_t *check(const struct henge_admin *admin, const struct henge_view *view,
-                     const struct source *source, const struct ring_file *file,
-                     struct reason *reason) {
-    /* A ring without members returns the cluster to gossip mode. */
-    const bool is_release = file->spec.members_count == 0 && !file->spec.has_own_hash;
-    const struct henge_ring_spec *spec = is_release ? &source->advertised : &file->spec;
-    struct henge_ring_parameters parameters = source->parameters;
-    struct henge_ring *rings[2] = {};
-    bool is_built = true;
-    for (enum henge_ring_which which = 0; is_built && which <= HENGE_RING_NEXT; which++) {
-        parameters.which = which;
-        is_built = check_points(spec, which, admin->options->config.ring_points_max, reason) &&
-                   henge_ring_spec_build(&parameters, spec, &rings[which], reason->text,
-                                         sizeof(reason->text)) == HENGE_OK;
-    }
-    const bool has_roles = admin->options->config.ring_roles[0] != '\0';
-    json_t *document = is_built ? compare(view, source_spec(source), spec, rings, has_roles) : NULL;
-    if (document != NULL) {
-        json_put_u64(document, "version", file->version);
-    }
-    henge_ring_destroy(rings[HENGE_RING_CURRENT]);
-    henge_ring_destroy(rings[HENGE_RING_NEXT]);
-    return document;
-}
 
 json_t *ring_check_request(struct henge_admin *admin, const struct henge_view *view,
                            const json_t *request) {
@@ -243,7 +115,13 @@ json_t *ring_check_request(struct henge_admin *admin, const struct henge_view *v
     }
     const bool is_read = source_open(&source, admin, view, &reason) &&
                          ring_file_read(json_text(request, "file", ""), &file, &reason);
-    json_t *document = is_read ? check(admin, view, &source, &file, &reason) : NULL;
+    const struct ring_check check = {.view = view,
+                                     .config = &admin->options->config,
+                                     .parameters = &source.parameters,
+                                     .old = source_spec(&source),
+                                     .new = file.is_gossip ? &source.advertised : &file.spec,
+                                     .file = &file};
+    json_t *document = is_read ? ring_check_json(&check, &reason) : NULL;
     ring_file_release(&file);
     return source_close(&source, document, &reason);
 }
@@ -295,12 +173,15 @@ json_t *ring_export_request(struct henge_admin *admin, const struct henge_view *
     if (henge_view_epoch(view) != 0) {
         return control_error(henge_status_text(HENGE_REFUSED), is_managed);
     }
+    const bool is_next = json_flag(request, "next");
+    uint64_t version = henge_view_installed_version(view);
+    if ((is_next || version == 0) && !ring_file_next_version(version, &version, &reason)) {
+        return control_error("invalid", "%s", reason.text);
+    }
     FILE *out = source_open(&source, admin, view, &reason) ? open_memstream(&text, &bytes) : NULL;
     json_t *document = NULL;
     if (out != NULL) {
-        const bool is_next = json_flag(request, "next");
-        const uint64_t installed = henge_view_installed_version(view);
-        ring_file_write(source_spec(&source), installed + (is_next || installed == 0),
+        ring_file_write(source_spec(&source), version,
                         is_next ? HENGE_RING_NEXT : HENGE_RING_CURRENT, out);
         if (source.installed != NULL && source.installed->table == NULL &&
             source.installed->tokens_count == 0) {

@@ -3,8 +3,9 @@
  *
  *     plan           see admin/json/ring_plan.h
  *     ring check     file: the text of a ring file. Says what installing it would do:
- *                    {"version","count","now":{...},"next":{...},"changes_hash","changes_roles",
- *                     "completes_change","needs_confirmation","unknown_members":[name],
+ *                    {"version","count","now":{...},"next":{...},"changes_hash","lacks_owners",
+ *                     "stores_replicas","returns_to_gossip","completes_change",
+ *                     "needs_confirmation","changed_roles":[role],"unknown_members":[name],
  *                     "waiting_for":[name]}
  *                    "now" compares the two current rings, and "next" the file's two rings. Both
  *                    have the fields of ring_load_put_moves.

@@ -23,6 +23,7 @@ static const char *const field_names[FIELDS] = {"zone",   "region", "role",   "w
 struct parser {
     struct ring_file *file;
     struct reason *reason;
+    struct henge_config *config; /* only to validate names */
     size_t line;
     char *words[WORDS_MAX]; /* after the keyword */
     size_t count;
@@ -80,7 +81,19 @@ static bool parse_hash(struct parser *parser) {
            fail(parser, "the hash must be \"henge\" or \"own\", not \"%.64s\"", parser->words[0]);
 }
 
+static bool parse_mode(struct parser *parser) {
+    parser->file->is_gossip = strcasecmp(parser->words[0], "gossip") == 0;
+    return parser->file->is_gossip ||
+           fail(parser, "the only mode is \"gossip\", not \"%.64s\"", parser->words[0]);
+}
+
 /* --- Members --- */
+
+/* The setting would strip blanks and quotes, so the result must be unchanged. */
+static bool is_node_name(const struct parser *parser, const char *name) {
+    return henge_config_set(parser->config, "name", name, NULL, 0) == HENGE_OK &&
+           strcmp(parser->config->name, name) == 0;
+}
 
 static bool parse_state(const struct parser *parser, const char *text,
                         struct henge_ring_member *member) {
@@ -161,8 +174,11 @@ static bool parse_member(struct parser *parser) {
     struct ring_file *file = parser->file;
     const size_t index = file->spec.members_count;
     const char *name = parser->words[0];
-    if (name[0] == '\0' || strlen(name) >= HENGE_NAME_BYTES) {
-        return fail(parser, "a name has 1 to %d bytes", HENGE_NAME_BYTES - 1);
+    if (!is_node_name(parser, name)) {
+        return fail(parser,
+                    "no node can have this name; use its 'name' setting, which has 1 to %d "
+                    "of the characters A-Z a-z 0-9 . _ -",
+                    HENGE_NAME_BYTES - 1);
     }
     if (json_object_get(parser->indexes, name) != NULL) {
         return fail(parser, "the member \"%s\" is declared twice", name);
@@ -343,6 +359,7 @@ static const struct keyword {
     {"partitions", parse_partitions, 1, 1, "partitions NUMBER"},
     {"version", parse_version, 1, 1, "version NUMBER"},
     {"hash", parse_hash, 1, 1, "hash henge|own"},
+    {"mode", parse_mode, 1, 1, "mode gossip"},
 };
 
 static bool parse_line(struct parser *parser, char *line) {
@@ -365,7 +382,7 @@ static bool parse_line(struct parser *parser, char *line) {
         }
     }
     return fail(parser,
-                "expected version, hash, member, token, partitions, partition or next, not "
+                "expected version, hash, mode, member, token, partitions, partition or next, not "
                 "\"%.64s\"; a comment starts with #",
                 name);
 }
@@ -393,6 +410,20 @@ static bool check_fields(struct parser *parser) {
                                       "application does, or else \"hash henge\"");
 }
 
+/* A file that was cut off must not pass for a return to gossip mode. */
+static bool check_mode(const struct parser *parser) {
+    const struct ring_file *file = parser->file;
+    if (file->is_gossip) {
+        return (file->spec.members_count == 0 && !file->spec.has_own_hash) ||
+               reason_set(parser->reason,
+                          "a file with \"mode gossip\" can have neither members nor \"hash own\"");
+    }
+    return file->spec.members_count > 0 ||
+           reason_set(parser->reason,
+                      "the file lists no members, so it may be incomplete; to return "
+                      "the cluster to gossip mode, add the line \"mode gossip\"");
+}
+
 /* Sizes the arrays for the most that the text can hold. Unused pages are never touched. */
 static bool allocate(struct parser *parser, const char *text) {
     struct ring_file *file = parser->file;
@@ -410,15 +441,17 @@ static bool allocate(struct parser *parser, const char *text) {
 }
 
 bool ring_file_read(const char *text, struct ring_file *file_out, struct reason *reason_out) {
-    struct parser parser = {.file = file_out, .reason = reason_out};
+    struct henge_config config;
+    henge_config_init(&config, HENGE_PRESET_LAN);
+    struct parser parser = {.file = file_out, .reason = reason_out, .config = &config};
     *file_out = (struct ring_file){.spec.size_bytes = sizeof(file_out->spec)};
     bool is_valid = allocate(&parser, text);
     for (char *rest = file_out->text; is_valid && rest != NULL;) {
         parser.line++;
         is_valid = parse_line(&parser, strsep(&rest, "\n"));
     }
-    is_valid =
-        is_valid && check_fields(&parser) && check_tokens(&parser) && complete_tables(&parser);
+    is_valid = is_valid && check_fields(&parser) && check_mode(&parser) && check_tokens(&parser) &&
+               complete_tables(&parser);
     json_decref(parser.indexes);
     free(parser.placed);
     return is_valid;

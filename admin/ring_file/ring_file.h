@@ -11,6 +11,7 @@ enum { RING_FILE_VNODES = 100 }; /* of a member whose line does not say */
 
 struct ring_file {
     uint64_t version;
+    bool is_gossip; /* it returns the cluster to gossip mode, and so the spec is empty */
     struct henge_ring_spec spec;
     /* The spec points into these. */
     char *text;
@@ -24,6 +25,8 @@ struct ring_file {
 bool ring_file_read(const char *text, struct ring_file *file_out, struct reason *reason_out);
 void ring_file_release(struct ring_file *file);
 
+/* Returns false with a reason if no version follows this one. */
+bool ring_file_next_version(uint64_t version, uint64_t *next_out, struct reason *reason_out);
 /* With HENGE_RING_NEXT, it writes the ring that completes the change which the spec describes. */
 void ring_file_write(const struct henge_ring_spec *spec, uint64_t version,
                      enum henge_ring_which which, FILE *out);

@@ -72,6 +72,14 @@ static bool has_departed(const struct henge_ring_spec *spec, const uint16_t *tab
     return !is_kept;
 }
 
+bool ring_file_next_version(uint64_t version, uint64_t *next_out, struct reason *reason_out) {
+    *next_out = version + 1;
+    return version < UINT64_MAX ||
+           reason_set(reason_out,
+                      "the installed ring has the highest possible version; to reset it, "
+                      "stop all nodes and delete NAME.installed from each data_dir");
+}
+
 void ring_file_write(const struct henge_ring_spec *spec, uint64_t version,
                      enum henge_ring_which which, FILE *out) {
     const bool is_next = which == HENGE_RING_NEXT;

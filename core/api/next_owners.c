@@ -15,14 +15,20 @@ static const struct marker *find_store(const struct markers *markers, const stru
     return NULL;
 }
 
-/* Collects one marker of each store that a live member has. */
+static bool is_owner(const struct henge_view *view, uint32_t slot) {
+    return henge_ring_name(view->ring->ring, slot) != NULL ||
+           henge_ring_name(view->ring_next->ring, slot) != NULL;
+}
+
+/* Collects one marker of each store that a live member has, or an owner that is down. */
 static void list_stores(const struct henge_view *view, struct markers *stores_out) {
     struct markers markers;
     stores_out->count = 0;
     for (uint32_t i = 0; i < view->count; i++) {
         const struct view_member *member = view_member_at(view, i);
+        const bool counts = member->status < HENGE_DEAD || is_owner(view, member->shown_slot);
         record_markers(member->record, &markers);
-        for (uint32_t k = 0; member->status < HENGE_DEAD && k < markers.count; k++) {
+        for (uint32_t k = 0; counts && k < markers.count; k++) {
             if (markers.all[k].replicas != 0 && stores_out->count < STORE_LINKS_MAX &&
                 find_store(stores_out, &markers.all[k]) == NULL) {
                 stores_out->all[stores_out->count++] = markers.all[k];
@@ -57,6 +63,16 @@ static void add_store(const struct henge_view *view, const struct marker *store,
     }
 }
 
+/* That no store is known proves nothing while an owner is down, or has never been heard from. */
+static void add_silent_owners(const struct henge_view *view, struct tally *tally) {
+    const struct henge_ring *ring = view->ring_next->ring;
+    for (uint32_t slot = 0; slot < ring->slots_count; slot++) {
+        const struct view_member *member = view_member_in_slot(view, slot);
+        tally->is_waiting[slot] =
+            henge_ring_name(ring, slot) != NULL && (member == NULL || member->status >= HENGE_DEAD);
+    }
+}
+
 enum henge_status henge_view_next_owners_waiting(const struct henge_view *view, uint16_t *slots_out,
                                                  size_t room, size_t *count_out) {
     struct memory memory;
@@ -67,6 +83,9 @@ enum henge_status henge_view_next_owners_waiting(const struct henge_view *view, 
         return HENGE_NO_MEMORY;
     }
     list_stores(view, &stores);
+    if (stores.count == 0) {
+        add_silent_owners(view, tally);
+    }
     for (uint32_t i = 0; i < stores.count; i++) {
         add_store(view, &stores.all[i], tally);
     }

@@ -40,7 +40,14 @@ MALFORMED = [
     (MEMBERS + "member d zone = x", "line 6: expected zone="),
     (MEMBERS + 'member d zone="x', "line 6: a closing double quote is missing"),
     (MEMBERS + "member d choices=abc", "line 6: the choices must be"),
-    (MEMBERS + "membre d", 'line 6: expected version, hash, member'),
+    (MEMBERS + "membre d", "line 6: expected version, hash, mode, member"),
+    (MEMBERS + "member 10.0.0.1:6379", "line 6: no node can have this name"),
+    (MEMBERS + "member d\\xff", "line 6: no node can have this name"),
+    (MEMBERS + 'member "d "', "line 6: no node can have this name"),
+    (MEMBERS + "member " + "d" * 300, "line 6: no node can have this name"),
+    (TABLE.replace("zone=x", "role=store"), "all owners in a table need the same role"),
+    ("version 4\n", "the file lists no members"),
+    (MEMBERS + "mode gossip", "neither members"),
     (MEMBERS + "member d\0", "line 6: "),
     (MEMBERS + "member d vnodes=60000 weight=1000", "ring.points_max"),
     ("#" * (32 * 2**20 + 1), "larger than 32 MiB"),
@@ -108,16 +115,50 @@ class RingFiles(DaemonTest):
         self.assertEqual([self.owners(n << 62) for n in range(4)], [["a"], ["b"], ["c"], ["c"]])
         self.assertIn("power of two", self.fails("ring", "plan", "--add", "d"))
 
-    def test_tokens_and_odd_names_survive_an_export(self):
+    def test_tokens_and_odd_zones_survive_an_export(self):
         self.start("n0")
-        self.installs(TOKENS + 'member "d #\\x22é" state=joining\ntoken 0x0000000000010000 '
-                      '"d #\\x22é" # a comment', "--yes")
+        self.installs(TOKENS + 'member d zone="d #\\x22é" state=joining\n'
+                      'token 0x0000000000010000 "d" # a comment', "--yes")
         self.assertEqual([self.owners(each, 1) for each in (2**62 + 0xffff, 2**62 + 0x10000, 0)],
                          [["a"], ["b"], ["a"]])
         self.assertIn("stay the same", self.installs(self.export()))
         self.assertIn("explicit tokens", self.fails("ring", "plan", "--add", "e"))
-        self.assertIn("becomes the current", self.installs(self.export("--next")))
-        self.assertEqual(self.owners(0, 1), ['d #"é'])
+        self.assertIn("or down: a, b, c, d", self.install(self.export("--next")).stdout)
+        self.assertIn("becomes the current", self.installs(self.export("--next"), "--yes"))
+        self.assertEqual(self.owners(0, 1), ["d"])
+        self.assertIn(r'member d zone="d #\x22\xc3\xa9"', self.export())
+
+    def test_a_dry_run_refuses_a_version_and_the_last_one_has_no_successor(self):
+        self.start("n0")
+        self.installs(TABLE.replace("version 1", "version 2"), "--yes")
+        self.installs(self.export(), "--dry-run")
+        for text in TABLE, self.export() + "next 3 a b", self.export().replace("t=1", "t=2"):
+            self.assertIn("use a higher version", self.install(text, "--dry-run").stderr)
+        self.installs(TABLE.replace("version 1", f"version {2**64 - 1}"))
+        for words in ("--export", self.file, "--next"), ("plan", "--export", self.file):
+            self.assertIn("highest possible version", self.fails("ring", *words))
+
+    def test_an_added_member_has_its_own_settings_or_the_role_of_the_table(self):
+        self.start("n0", "--ring-roles", "store", "--role", "store", "--zone", "east",
+                   "--region", "eu", "--weight", "3")
+        self.installs(TABLE.replace("zone=", "role=store zone="), "--yes")
+        self.henge("n0", "ring", "plan", "--add", "n0", "--add", "d:y", "--export", self.file)
+        text = self.file.read_text()
+        self.assertIn("member n0 zone=east region=eu role=store weight=3\n", text)
+        self.assertIn("member d zone=y role=store weight=1\n", text)
+        self.assertIn("stay the same", self.installs(text))
+
+    def test_other_owners_in_the_ring_of_a_role_need_confirmation(self):
+        self.start("n0", "--ring-roles", "store,cache")
+        derived = MEMBERS.replace("hash own\n", "")
+        for version, text in (1, TABLE), (3, TOKENS), (5, derived):
+            text = text.replace("zone=", "role=store zone=")
+            self.installs(text.replace("version 1", f"version {version}"), "--yes")
+            text = text.replace("version 1", f"version {version + 1}")
+            self.assertIn("stay the same", self.installs(text, "--dry-run"))
+            done = self.install(text.replace("role=store", "role=other"))
+            self.assertEqual(done.returncode, 1, done.stdout)
+            self.assertIn("rings of these roles: store.", done.stdout)
 
     def test_a_large_table_grows_and_its_repair_is_shown_separately(self):
         self.start("n0")
@@ -132,13 +173,13 @@ class RingFiles(DaemonTest):
         self.assertIn("repair: ", self.henge("n0", "ring", "plan", "--export", self.file))
         self.assertIn("In the next ring", self.installs(self.file.read_text()))
         self.assertIn("complete that change first", self.fails("ring", "plan"))
-        self.installs(self.export("--next"))
+        self.installs(self.export("--next"), "--yes")
         plan = self.json("n0", "ring", "plan", "--add", "new:z0", "--remove", "member-0",
                          "--export", self.file)
         self.assertNotIn("repair", plan)
         self.assertLessEqual(plan["copies"], 1.25 * 3 / 12)
         self.installs(self.file.read_text())
-        self.installs(self.export("--next"))
+        self.installs(self.export("--next"), "--yes")
         ring = self.json("n0", "ring")
         self.assertEqual({each["name"] for each in ring["members"]}, {"new", *names[1:]})
         self.assertLess(ring["replica_balance"], 1.05)
@@ -157,7 +198,7 @@ class RingFiles(DaemonTest):
         self.assertIn("In the next ring", self.installs(text))
         self.assertIn("becomes the current", self.installs(self.export("--next")))
         fingerprint = self.json("n0", "ring")["ring_fingerprint"]
-        self.assertIn("stay the same", self.installs("version 4"))
+        self.assertRegex(self.installs("version 4\nmode gossip"), "gossip mode.*\n.*stay the same")
         self.until("gossip mode", lambda: self.json("n3", "ring")["ring_fingerprint"] == fingerprint
                    and self.json("n0", "ring")["installed_version"] == 0)
 

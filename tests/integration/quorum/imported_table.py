@@ -88,6 +88,9 @@ def restart_all(members):
 
 def refuse_another_hash(members):
     text = members[0].command("ring", "--export", "/dev/stdout")
+    Path("ring").write_text("version 4\nhash own\nmember n1\npartitions 1\npartition 0 n1")
+    preview = members[0].command("ring", "install", "ring", "--dry-run")
+    assert "they keep 3 replicas" in preview and "current hash will refuse" in preview, preview
     install(members, text.replace("version 3\nhash henge", "version 4\nhash own"), "--yes")
     for member in members:
         until(lambda: "places keys by the application's own hash" not in member.log() and "no log")

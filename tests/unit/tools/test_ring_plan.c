@@ -242,6 +242,27 @@ Test(ring_plan, a_zone_is_read_as_its_setting_would_be) {
 }
 
 /* `cause` is NULL if the preview is exact. */
+Test(ring_plan, copies_in_a_table_are_counted_for_the_replicas_of_the_stores) {
+    uint16_t table[2 * 256];
+    struct ring_plan plan = plan_of(4, 1);
+    for (size_t i = 0; i < sizeof(table) / sizeof(*table); i++) {
+        table[i] = (uint16_t)((i / 2 + i % 2) % 4);
+    }
+    const struct henge_ring_spec spec = {.size_bytes = sizeof(spec),
+                                         .members = members,
+                                         .members_count = 4,
+                                         .table = table,
+                                         .partitions = 256,
+                                         .replicas = 2};
+    plan.source = RING_PLAN_INSTALLED;
+    plan.installed = &spec;
+    for (plan.stores_replicas = 1; plan.stores_replicas <= 2; plan.stores_replicas++) {
+        json_t *document = planned(&plan, "{\"add\": [{\"name\": \"x\", \"zone\": \"a\"}]}");
+        cr_expect_float_eq(number(document, NULL, "copies"), plan.stores_replicas / 5.0, 0.02);
+        json_decref(document);
+    }
+}
+
 static void expect_estimate(const struct ring_plan *plan, const char *request, const char *cause) {
     json_t *document = planned(plan, request);
     const char *warning = json_text(document, "warning", NULL);

@@ -68,6 +68,43 @@ Test(key_hash, a_store_with_its_own_hash_refuses_that_of_henge) {
     expect_acceptance();
 }
 
+static size_t count_waiting(int host) {
+    struct henge_reader *reader;
+    const struct henge_view *view;
+    size_t count = 0;
+    cr_assert_eq(henge_reader_create(hosts[host].node, "test", &reader), HENGE_OK);
+    henge_reader_begin(reader, &view);
+    cr_assert_eq(henge_view_next_owners_waiting(view, NULL, 0, &count), HENGE_OK);
+    henge_reader_end(reader);
+    henge_reader_destroy(reader);
+    return count;
+}
+
+Test(key_hash, a_router_waits_for_stores_that_are_all_down) {
+    stores_start_all(COUNT);
+    cr_assert_eq(host_start(COUNT), HENGE_OK);
+    cr_assert_eq(host_join(COUNT, 0, HOSTS_WAIT_MS), HENGE_OK);
+    install(1, false, REPLICAS);
+    expect_acceptance();
+    cr_expect_eq(count_waiting(COUNT), 0);
+    for (int i = 0; i < COUNT; i++) {
+        stores_stop(i);
+    }
+    stores_run(60 * 1000);
+    const struct henge_ring_member members[] = {
+        {.size_bytes = sizeof(*members), .name = hosts[0].config.name},
+        {.size_bytes = sizeof(*members), .name = hosts[1].config.name}};
+    const struct henge_ring_spec spec = {.size_bytes = sizeof(spec),
+                                         .members = members,
+                                         .members_count = 2,
+                                         .table = (const uint16_t[]){0, 1},
+                                         .partitions = 1,
+                                         .replicas = REPLICAS};
+    cr_assert_eq(henge_node_install_ring_spec(hosts[COUNT].node, 2, &spec, NULL, 0), HENGE_OK);
+    stores_run(1000);
+    cr_expect_eq(count_waiting(COUNT), 2);
+}
+
 static enum henge_status restart_with(bool has_own_hash, bool is_empty) {
     struct henge_transfers_options options = stores_options;
     options.has_own_hash = has_own_hash;

@@ -116,26 +116,47 @@ static void names_print(const char *heading, const json_t *names, FILE *out) {
     fputs(count > 0 ? ".\n" : "", out);
 }
 
+static void stores_print(const json_t *document, FILE *out) {
+    const int64_t replicas = json_number(document, "stores_replicas", 0);
+    if (json_flag(document, "lacks_owners")) {
+        fprintf(out,
+                "Stores will refuse this ring and stop serving: they keep %" PRId64
+                " replicas, and the table has fewer owners.\n",
+                replicas);
+    }
+    if (replicas > 0 && json_flag(document, "changes_hash")) {
+        fputs("Stores that use the current hash will refuse this ring and stop serving.\n", out);
+    }
+}
+
 static void show_install(const json_t *document, FILE *out) {
     const json_t *now = json_object_get(document, "now"), *next = json_object_get(document, "next");
+    if (json_flag(document, "returns_to_gossip")) {
+        fputs("The cluster returns to gossip mode, in which the ring follows the member list.\n",
+              out);
+    }
     if (json_flag(document, "changes_hash")) {
         fputs("Keys are hashed differently from now on, so any key can get other owners.\n", out);
     } else if (json_flag(document, "completes_change")) {
         fputs("The next ring becomes the current one.\n", out);
     } else if (json_number(now, "moves", 0) == 0) {
-        fputs("The current owners stay the same.\n", out);
+        fputs(json_array_size(json_object_get(document, "changed_roles")) == 0
+                  ? "The current owners stay the same.\n"
+                  : "The ring of all members keeps its owners.\n",
+              out);
     } else {
         fputs("Immediately: ", out);
         show_moved(now, out);
     }
-    if (json_flag(document, "changes_roles")) {
-        fputs("Members change their roles, and so do the owners in the rings of roles.\n", out);
-    }
+    names_print("Keys immediately get other owners, or none, in the rings of these roles: ",
+                json_object_get(document, "changed_roles"), out);
+    stores_print(document, out);
     if (json_number(next, "moves", 0) > 0) {
         fputs("In the next ring: ", out);
         show_moved(next, out);
     }
-    names_print("Still fetching their data: ", json_object_get(document, "waiting_for"), out);
+    names_print("Still fetching their data, or down: ", json_object_get(document, "waiting_for"),
+                out);
     names_print("Not in the cluster, and down until they join: ",
                 json_object_get(document, "unknown_members"), out);
     if (json_flag(document, "is_installed")) {
@@ -148,6 +169,18 @@ static json_t *ask(const char *verb, json_t *text) {
     json_t *request = command_request(verb);
     json_put(request, "file", json_incref(text));
     return command_ask(request, COMMAND_CHANGE_MS);
+}
+
+static const char *refusal_of(const json_t *preview) {
+    if (json_flag(preview, "lacks_owners")) {
+        return "the stores would refuse this ring; list more owners, or add --yes";
+    }
+    if (json_array_size(json_object_get(preview, "waiting_for")) > 0) {
+        return "some of the next owners have not reported that they have their data; try again "
+               "later, or add --yes if you know that they have it";
+    }
+    return "keys would get owners that have had no time to fetch them. Move them through a next "
+           "ring first, or add --yes if the data is already there";
 }
 
 static int install(const struct install_options *options, json_t *text) {
@@ -163,12 +196,7 @@ static int install(const struct install_options *options, json_t *text) {
     int code = is_wanted && reply == NULL ? COMMAND_FAILURE : command_show(preview, show_install);
     if (is_refused) {
         (void)fflush(stdout);
-        code = command_fail(
-            "%s",
-            json_array_size(json_object_get(preview, "waiting_for")) > 0
-                ? "nothing was installed, because some of the next owners do not have their data yet; try again later"
-                : "nothing was installed, because keys would get owners that have had no time to fetch "
-                  "them. Move them through a next ring first, or add --yes if the data is already there");
+        code = command_fail("nothing was installed, because %s", refusal_of(preview));
     }
     json_decref(reply);
     json_decref(preview);

@@ -42,8 +42,12 @@ static void add_parse(struct plan_options *options, char *name, struct argp_stat
     const char *weight = zone != NULL ? split(zone, ':') : NULL;
     json_t *entry = json_object();
     json_put_text(entry, "name", name);
-    json_put_text(entry, "zone", zone != NULL ? zone : "");
-    json_put_u64(entry, "weight", weight != NULL ? weight_parse(weight, state) : 1);
+    if (zone != NULL) {
+        json_put_text(entry, "zone", zone);
+    }
+    if (weight != NULL) {
+        json_put_u64(entry, "weight", weight_parse(weight, state));
+    }
     (void)json_array_append_new(options->add, entry);
 }
 
@@ -191,7 +195,8 @@ void show_ring_plan(const json_t *document, FILE *out) {
 
 int verb_ring_plan(int argc, char **argv) {
     static const struct argp_option list[] = {
-        {"add", 'a', "NAME[:ZONE[:WEIGHT]]", 0, "Add a member", 0},
+        {"add", 'a', "NAME[:ZONE[:WEIGHT]]", 0,
+         "Add a member; if it is running, its own settings are the defaults", 0},
         {"remove", 'r', "NAME", 0, "Remove a member", 0},
         {"weight", 'w', "NAME=W", 0, "Change a member's weight", 0},
         {"zone", OPTION_ZONE, "[NAME=]ZONE", 0, "Change the zone of a member, or of all", 0},
