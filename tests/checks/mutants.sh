@@ -19,7 +19,7 @@ check() {
         sed -n 's/^ *BUG(\([A-Z0-9_]*\),.*/\1/p' "$top/tests/sim/mutants.c"
         sed -n 's/^ *{MUTANT_\([A-Z0-9_]*\),.*/\1/p' "$top/tests/sim/stability_mutants.c"
         cut -d ';' -f 1 "$tests" |
-            sed -nE 's/^(data_oracle_finds_(replica_)?|replica_finds_|majority_finds_|quorum_finds_)//p'
+            sed -nE 's/^(data_oracle_finds_(replica_)?|replica_finds_|majority_finds_|quorum_finds_|expendable_finds_)//p'
     )) || true
     if [ -n "$untested" ]; then
         echo "no test catches these mutants (docs/internals/testing.md explains how to add one): $untested"

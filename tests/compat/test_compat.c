@@ -318,11 +318,13 @@ static void site_replace(int at, enum version version) {
     cr_assert_gt(daemon_number_of(observer, site->name, "generation"), before);
 }
 
-/* No feature of the cluster waits for the members that run the release. */
-static void expect_all_features(void) {
+/* Only imported rings wait for the members that run the release. */
+static void expect_features(bool has_old_members) {
     use(PRESENT);
     json_t *status = daemon_ask(&upgrade.daemons[0], "status");
-    cr_assert_eq(json_object_size(json_object_get(status, "features_waiting")), 0);
+    const json_t *waiting = json_object_get(status, "features_waiting");
+    cr_assert_eq(json_object_size(waiting), has_old_members);
+    cr_assert_eq(json_object_get(waiting, "ring-spec") != NULL, has_old_members);
     cr_assert_gt(json_array_size(json_object_get(status, "features")), 0);
     json_decref(status);
 }
@@ -353,7 +355,7 @@ Test(compat, a_cluster_is_upgraded_one_by_one_and_back, .timeout = 800) {
     cr_assert_eq(pthread_create(&client, NULL, client_run, NULL), 0);
     for (int i = 0; i < upgrade.count; i++) {
         site_replace(i, PRESENT);
-        expect_all_features();
+        expect_features(i + 1 < upgrade.count);
     }
     for (int i = 0; i < upgrade.count; i++) {
         site_replace(i, RELEASED);
