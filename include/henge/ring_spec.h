@@ -54,7 +54,8 @@ struct henge_ring_spec {
 
     /* `partitions` rows, each with the indexes of `replicas` distinct members in preference order.
      * A lookup returns only these owners, however many it asks for. The members' ring states and
-     * vnodes are ignored, and their weights matter only to henge_ring_spec_assign.
+     * vnodes are ignored, and their weights matter only to henge_ring_spec_assign. All owners
+     * must have the same role.
      *
      * The top bits of a hash select the row: 14 of them for 16384 partitions. Any other number is
      * padded to the next power of two, and at least to 2, with copies of the last row. */
@@ -105,7 +106,8 @@ henge_ring_spec_assign(const struct henge_ring_spec *spec, uint16_t *table_out, 
 
 /* Finds the members of the next ring whose transfers (henge/transfers.h) have not yet reported that
  * they have all of their ranges in it. Make that ring the current one once there are none. Unlike
- * henge_transfers_waits_for, this works on any node. It finds none if no member has transfers.
+ * henge_transfers_waits_for, this works on any node. If no member is known to have transfers, it
+ * finds those that are down or have never joined.
  *
  * It writes the slots of the first `room` members, and their total number. Fails only with
  * HENGE_NO_MEMORY. O(points). [may block: allocates] */
