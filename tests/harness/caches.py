@@ -5,6 +5,7 @@ import socket
 from pathlib import Path
 
 from tests.harness.daemons import henge
+from tests.harness.namespaces import enter_namespaces, shell
 from tests.harness.process import Process, henge_variables
 from tests.harness.waiting import PATIENCE_S, until
 
@@ -54,6 +55,13 @@ class Cache(Process):
         done = henge("-s", f"{self.name}.sock", *words)
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
+
+
+def enter_private_directory() -> None:
+    """Gives the test its own network, and an empty directory that ends with it."""
+    enter_namespaces()
+    shell("mount -t tmpfs none /run")
+    os.chdir("/run")
 
 
 def settle(members: list[Cache]) -> None:

@@ -15,8 +15,7 @@ from pathlib import Path
 from pymemcache.client.base import Client
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from tests.harness.caches import Cache, settle, start_cluster  # noqa: E402
-from tests.harness.namespaces import enter_namespaces  # noqa: E402
+from tests.harness.caches import Cache, enter_private_directory, settle, start_cluster  # noqa: E402
 from tests.harness.process import logs_on_failure  # noqa: E402
 from tests.harness.waiting import PATIENCE_S, until  # noqa: E402
 
@@ -149,6 +148,6 @@ def main():
         member.stop(signal.SIGTERM)
 
 
-enter_namespaces()
+enter_private_directory()
 with logs_on_failure():
     main()

@@ -7,8 +7,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from tests.harness.caches import Cache, settle, start_cluster  # noqa: E402
-from tests.harness.namespaces import enter_namespaces  # noqa: E402
+from tests.harness.caches import Cache, enter_private_directory, settle, start_cluster  # noqa: E402
 from tests.harness.process import logs_on_failure  # noqa: E402
 
 PROGRAM = sys.argv[1]
@@ -109,7 +108,7 @@ def test_refusals():
         assert done.returncode != 0 and cause in done.stderr, done.stderr
 
 
-enter_namespaces()
+enter_private_directory()
 with logs_on_failure():
     test_refusals()
     test_eviction()

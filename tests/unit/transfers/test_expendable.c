@@ -161,8 +161,11 @@ Test(expendable, successors_remember_whom_their_predecessors_forgot) {
 }
 
 Test(expendable, a_former_owner_does_not_bring_back_what_its_successor_has_replaced) {
-    for (uint32_t restarts = 0; restarts < 2; restarts++) {
-        begin(3, 1);
+    for (uint32_t variant = 0; variant < 3; variant++) {
+        /* Under the storage policy, the ranges stay with the successor when it restarts. */
+        const bool restarts = variant > 0;
+        cache_begin((struct cache_shape){
+            .seed = 1, .members = 3, .replicas = 1, .has_storage_policy = variant == 2});
         struct cache_member *joiner = cache_add(&m[0]);
         cache_await_owners();
         cache_set_all();
