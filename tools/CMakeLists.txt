@@ -13,7 +13,8 @@ henge_tool_parts(henge_command
     henge/manage/changes.c henge/manage/config.c henge/manage/evict.c henge/manage/init.c
     henge/manage/give_up.c henge/manage/report_check.c
     henge/programs.c
-    henge/ring/ring.c henge/ring/ring_diff.c henge/ring/ring_install.c henge/ring/ring_plan.c
+    henge/ring/ring.c henge/ring/ring_diff.c henge/ring/ring_export.c
+    henge/ring/ring_install.c henge/ring/ring_plan.c
     henge/topology/topology_show.c henge/topology/ok_to_stop.c ../base/plain_text.c)
 henge_without_replication(henge_command henge/topology/hooks_absent.c)
 henge_tool_parts(daemon_loader daemon/flags.c daemon/loader.c)

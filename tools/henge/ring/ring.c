@@ -3,7 +3,7 @@
 #include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/ring/ring_diff.h"
-#include "tools/henge/ring/ring_install.h"
+#include "tools/henge/ring/ring_export.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/table.h"
 #include "tools/henge/cli/verbs.h"

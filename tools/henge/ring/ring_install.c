@@ -1,7 +1,5 @@
 /* ring_install.c - `henge ring install FILE`: shows what a ring would move, and installs it. The
  * daemon parses the text. */
-#include "tools/henge/ring/ring_install.h"
-#include "admin/common/atomic_file.h"
 #include "admin/common/json_tools.h"
 #include "admin/common/ring_text.h"
 #include "base/plain_text.h"
@@ -18,18 +16,6 @@ struct install_options {
     const char *path;
     bool is_confirmed, is_dry_run;
 };
-
-int ring_file_save(const char *path, json_t *reply) {
-    const char *text = json_text(reply, "file", NULL);
-    if (text == NULL) {
-        return command_fail("the daemon sent no ring file; upgrade it");
-    }
-    if (!atomic_file_write(path, text, strlen(text))) {
-        return command_fail("cannot write %s: %s", path, strerror(errno));
-    }
-    (void)json_object_del(reply, "file");
-    return COMMAND_OK;
-}
 
 /* --- Reading the file --- */
 

@@ -5,7 +5,7 @@
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/table.h"
 #include "tools/henge/cli/verbs.h"
-#include "tools/henge/ring/ring_install.h"
+#include "tools/henge/ring/ring_export.h"
 
 #include <henge/ring.h>
 

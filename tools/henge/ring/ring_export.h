@@ -1,6 +1,6 @@
-/* ring_install.h - the ring files of `henge ring install`. */
-#ifndef TOOLS_HENGE_RING_RING_INSTALL_H
-#define TOOLS_HENGE_RING_RING_INSTALL_H
+/* ring_export.h - writes the ring file of an --export option. */
+#ifndef TOOLS_HENGE_RING_RING_EXPORT_H
+#define TOOLS_HENGE_RING_RING_EXPORT_H
 
 #include <jansson.h>
 
