@@ -203,14 +203,12 @@ struct henge_message {
      * service of a member has a separate connection and queue. */
     uint64_t service;
     bool has_service;
-    uint8_t padding[7]; /* ignored */
     /* Requests only: repeat the request after every failure that proves that it was not executed,
      * until timeout_ms. Each attempt finds the receiver in the current view, and TO_LIVE_OWNER
      * tries all owners that are up. TO_MEMBER ends when that generation of the member is gone. At
      * the deadline, the status is that of the last failure. A request in doubt is never repeated.
      * Later requests may overtake one that is retried. */
-    bool retries;
-    uint8_t reserved[7]; /* 0 */
+    uint64_t retries; /* true or false */
 };
 
 /* Sends a one-way message. It can be lost if the connection closes, or if it is redirected and the

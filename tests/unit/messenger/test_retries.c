@@ -189,7 +189,7 @@ Test(messenger_retries, a_full_queue_is_retried_and_the_copies_are_bounded) {
 Test(messenger_retries, a_struct_without_the_field_is_not_retried) {
     struct henge_message message = to_member(1);
     message.size_bytes = offsetof(struct henge_message, retries);
-    memset(message.padding, 1, sizeof(message.padding));
+    memset((char *)&message + offsetof(struct henge_message, has_service) + 1, 1, 7);
     request(message);
     reject(1);
     cr_expect_eq(world_await(&world, 0, ALL).status, HENGE_REFUSED);

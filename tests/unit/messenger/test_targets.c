@@ -93,7 +93,8 @@ Test(messenger_targets, fields_of_a_later_release_must_be_zero) {
     cr_expect_eq(henge_request_with_header(messenger, used, "h", 1, NULL), HENGE_INVALID);
 
     struct henge_message *unused = LATER(message, 0);
-    memset(unused->padding, 0xa5, sizeof(unused->padding));
+    const size_t padding = offsetof(struct henge_message, has_service) + 1;
+    memset((char *)unused + padding, 0xa5, offsetof(struct henge_message, retries) - padding);
     cr_expect_eq(henge_send(messenger, unused), HENGE_OK);
     unused->size_bytes = sizeof(message);
     cr_expect_eq(henge_send(messenger, unused), HENGE_OK);
