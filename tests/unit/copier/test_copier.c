@@ -31,7 +31,7 @@ Test(copier, a_join_scans_each_table_a_few_times) {
         received += host_stats(i).transfers_received_bytes;
     }
     cr_expect_eq(sent, received);
-    cr_expect_geq(host_stats(3).transfers_received_bytes, KEYS / 4 * RECORD_BYTES);
+    cr_expect_geq(host_stats(3).transfers_received_bytes, (uint64_t)KEYS / 4 * RECORD_BYTES);
     cr_expect_gt(engines[0].foreign_records, 0, "a handoff is not from a complete copy");
 }
 

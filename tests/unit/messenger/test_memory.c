@@ -76,7 +76,7 @@ Test(messenger_memory, services_that_do_not_read_cannot_exceed_it_or_block_anoth
         while (henge_request(world.messengers[OVERLOADED], &message, NULL) == HENGE_OK) {
         }
     }
-    cr_expect_geq(held_bytes() - before_bytes, 8 * QUEUE_BYTES);
+    cr_expect_geq(held_bytes() - before_bytes, UINT64_C(8) * QUEUE_BYTES);
     expect_within_bound();
 
     struct henge_message message = message_to(OVERLOADED, 0);
@@ -114,6 +114,6 @@ Test(messenger_memory, clients_that_do_not_read_their_replies_cannot_exceed_it) 
             }
         }
     }
-    cr_expect_geq(held_bytes() - before_bytes, 2 * QUEUE_BYTES);
+    cr_expect_geq(held_bytes() - before_bytes, UINT64_C(2) * QUEUE_BYTES);
     expect_within_bound();
 }

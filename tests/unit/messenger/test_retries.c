@@ -58,7 +58,8 @@ static void reject(uint32_t node) {
 }
 
 Test(messenger_retries, a_rejected_request_is_resent_whole_even_to_the_node_itself) {
-    static const size_t sizes[] = {0, RETRY_SMALL_BYTES - 1, RETRY_SMALL_BYTES, 3 * BLOCK_BYTES};
+    static const size_t sizes[] = {0, RETRY_SMALL_BYTES - 1, RETRY_SMALL_BYTES,
+                                   (size_t)3 * BLOCK_BYTES};
     static uint8_t payload[3 * BLOCK_BYTES];
     for (uint32_t i = 0; i < 8; i++) {
         const uint32_t node = i % 2;

@@ -30,7 +30,7 @@ static void install(uint64_t version, bool has_own_hash, uint32_t replicas) {
 
 static void expect_refusal(void) {
     stores_reset_counts();
-    stores_run(10 * STORES_KEEP_MS);
+    stores_run(UINT64_C(10) * STORES_KEEP_MS);
     for (int i = 0; i < COUNT; i++) {
         cr_expect(henge_condition_is_active(hosts[i].node, "transfers_refused"));
         cr_expect_not(henge_transfers_sees_majority(stores[i][0].transfers));
@@ -40,7 +40,7 @@ static void expect_refusal(void) {
 }
 
 static void expect_acceptance(void) {
-    stores_run(10 * STORES_KEEP_MS);
+    stores_run(UINT64_C(10) * STORES_KEEP_MS);
     stores_settle();
     for (int i = 0; i < COUNT; i++) {
         cr_expect_not(henge_condition_is_active(hosts[i].node, "transfers_refused"));
@@ -90,7 +90,7 @@ Test(key_hash, a_router_waits_for_stores_that_are_all_down) {
     for (int i = 0; i < COUNT; i++) {
         stores_stop(i);
     }
-    stores_run(60 * 1000);
+    stores_run(60000);
     const struct henge_ring_member members[] = {
         {.size_bytes = sizeof(*members), .name = hosts[0].config.name},
         {.size_bytes = sizeof(*members), .name = hosts[1].config.name}};
