@@ -124,7 +124,7 @@ mod tests {
     fn a_lookup_of_a_key_panics_if_the_application_hashes_them() -> Result<(), Error> {
         let mut config = Config::new(Preset::Local);
         config.set("name", "a")?.set("bind", "127.0.0.1:0")?.set("insecure", "yes")?;
-        let node = Node::open(&mut config, 0)?;
+        let node = Node::open(&config, 0)?;
         let member = RingMember::new("a");
         let texts = member.texts()?;
         let raw = member.raw(&texts);
