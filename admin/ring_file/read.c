@@ -410,7 +410,7 @@ static bool check_fields(struct parser *parser) {
                                       "application does, or else \"hash henge\"");
 }
 
-/* A file that was cut off must not pass for a return to gossip mode. */
+/* A truncated file must not pass for a return to gossip mode. */
 static bool check_mode(const struct parser *parser) {
     const struct ring_file *file = parser->file;
     if (file->is_gossip) {

@@ -115,7 +115,7 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_view_next_owners_waiting(const struct henge_view *view, uint16_t *slots_out, size_t room,
                                size_t *count_out);
 
-/* Copies the spec of the view's installed ring, with the members in name order. It outlasts the
+/* Copies the spec of the view's installed ring, with the members in name order. It outlives the
  * view; free it with henge_ring_spec_destroy. Returns HENGE_NOT_FOUND if the rings are derived from
  * membership or from a managed topology, and for a follower. May also return HENGE_NO_MEMORY.
  * [may block: allocates] */

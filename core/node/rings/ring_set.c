@@ -202,7 +202,7 @@ static bool rebuild_next(struct ring_set *set, const struct ring_source *source,
         }
         return true;
     }
-    /* Each current ring has its own version, so a next ring never outlasts it. */
+    /* Each current ring has its own version, so a next ring never outlives it. */
     if (is_made_of(*next, source, &then) && henge_ring_version((*next)->ring) == version) {
         return true;
     }
