@@ -161,7 +161,7 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_waits(20 chaos page_tutorial page_daemon page_restarts page_ring)
 endif()
 henge_integration_test(bench_limits TIER ci SANITIZED long SCRIPT bench_limits.sh)
-henge_integration_test(bench_clock TIER ci SCRIPT bench_clock.sh)
+henge_integration_test(bench_clock TIER ci SANITIZED long SCRIPT bench_clock.sh)
 henge_integration_test(bench_results TIER ci SANITIZED long SCRIPT bench_results.py
     ARGUMENTS Quick Report Files Draws Escapes Suspension Slurm)
 henge_integration_test(bench_results_phases TIER long TIMEOUT 900
@@ -254,7 +254,7 @@ if(TARGET example_quorum)
     if(TARGET hangs)
         set(hangs $<TARGET_FILE:hangs>)
     endif()
-    henge_integration_test(quorum_concurrency TIER ci SCRIPT quorum/concurrency.py
+    henge_integration_test(quorum_concurrency TIER ci SANITIZED long SCRIPT quorum/concurrency.py
         ARGUMENTS $<TARGET_FILE:example_quorum> ${hangs})
     henge_integration_test(quorum_front_end TIER ci SCRIPT quorum/front_end.py
         ARGUMENTS $<TARGET_FILE:example_quorum>)

@@ -21,7 +21,7 @@ endif()
 
 # Stories, one program per theme.
 foreach(theme absences bypassing detecting diagnosing healing installing placing publishing reaching returning spreading)
-    henge_unit_test(test_${theme} TIER quick
+    henge_unit_test(test_${theme} TIER quick SANITIZED long
         SOURCES stories/test_${theme}.c LINK sim_stage)
 endforeach()
 
@@ -29,12 +29,13 @@ endforeach()
 add_dependencies(sim_tests henge)
 henge_sim_test(sim_command TIER ci SANITIZED long
     SCRIPT command.sh ARGUMENTS ${PROJECT_BINARY_DIR}/tools ${PROJECT_SOURCE_DIR})
-henge_sim_test(sim_swarm_sample TIER ci PROGRAM henge_sim ARGUMENTS --swarm --seeds 30 --shrink 20)
+henge_sim_test(sim_swarm_sample TIER ci SANITIZED long
+    PROGRAM henge_sim ARGUMENTS --swarm --seeds 30 --shrink 20)
 henge_sim_test(sim_thin_link TIER ci PROGRAM henge_sim
     ARGUMENTS --scenario thin-link --var HINTS=on --seeds 2 --shrink 0)
 henge_sim_test(sim_thin_link_large TIER ci SANITIZED long PROGRAM henge_sim
     ARGUMENTS --scenario thin-link --nodes 90 --var HINTS=on --seeds 2 --shrink 0)
-henge_sim_test(sim_shared_link TIER ci PROGRAM henge_sim
+henge_sim_test(sim_shared_link TIER ci SANITIZED long PROGRAM henge_sim
     ARGUMENTS --scenario shared-link --seeds 2 --shrink 0)
 henge_sim_test(sim_shared_link_large TIER ci SANITIZED long PROGRAM henge_sim
     ARGUMENTS --scenario shared-link --nodes 90 --var POLICY=storage --seed 21 --shrink 0)
@@ -43,22 +44,23 @@ henge_sim_test(sim_thin_link_rejoin TIER ci SANITIZED long PROGRAM henge_sim
     ARGUMENTS --scenario thin-link --nodes 90 --var FOR=300 --var CUT=none --var LEFT=100
         --seed 44 --shrink 0)
 foreach(policy cache storage)
-    henge_sim_test(sim_slow_and_lossy_${policy} TIER ci PROGRAM henge_sim
+    henge_sim_test(sim_slow_and_lossy_${policy} TIER ci SANITIZED long PROGRAM henge_sim
         ARGUMENTS --scenario slow-and-lossy --var POLICY=${policy} --seeds 2 --shrink 0)
 endforeach()
 foreach(name thin_rack thin_restart thin_wan)
-    henge_sim_test(sim_${name} TIER ci PROGRAM henge_sim
+    henge_sim_test(sim_${name} TIER ci SANITIZED long PROGRAM henge_sim
         ARGUMENTS --scenario ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sim --seeds 5 --shrink 0)
 endforeach()
 henge_sim_test(sim_late_bridge TIER ci PROGRAM henge_sim
     ARGUMENTS --scenario ${CMAKE_CURRENT_SOURCE_DIR}/late_bridge.sim --shrink 0)
-henge_sim_test(sim_remote_site TIER ci PROGRAM henge_sim
+henge_sim_test(sim_remote_site TIER ci SANITIZED long PROGRAM henge_sim
     ARGUMENTS --scenario remote-site --seeds 3 --shrink 0)
 henge_seeds(seeds 300)
-henge_sim_test(sim_swarm TIER ci PROGRAM henge_sim ARGUMENTS --swarm --seeds ${seeds} --shrink 20)
-henge_sim_test(sim_saved_removal TIER ci PROGRAM henge_sim
+henge_sim_test(sim_swarm TIER ci SANITIZED long
+    PROGRAM henge_sim ARGUMENTS --swarm --seeds ${seeds} --shrink 20)
+henge_sim_test(sim_saved_removal TIER ci SANITIZED long PROGRAM henge_sim
     ARGUMENTS --scenario ${CMAKE_CURRENT_SOURCE_DIR}/saved_removal.sim --seeds 20 --shrink 0)
-henge_sim_test(sim_short_delay TIER ci PROGRAM henge_sim
+henge_sim_test(sim_short_delay TIER ci SANITIZED long PROGRAM henge_sim
     ARGUMENTS --scenario ${CMAKE_CURRENT_SOURCE_DIR}/short_delay.sim --seeds 20 --shrink 0)
 
 # Histories of maintenance: their judge, and their command line.
@@ -68,7 +70,7 @@ foreach(name quick-restarts missed-deployments cache-of-two new-names other-role
         PROGRAM henge_sim ARGUMENTS --history --scenario ${name} --seeds 2)
 endforeach()
 henge_seeds(seeds 80)
-henge_sim_test(sim_history TIER ci PROGRAM henge_sim ARGUMENTS --history --seeds ${seeds})
+henge_sim_test(sim_history TIER ci SANITIZED long PROGRAM henge_sim ARGUMENTS --history --seeds ${seeds})
 henge_sim_test(sim_history_command TIER ci SANITIZED long
     SCRIPT history.sh ARGUMENTS ${PROJECT_BINARY_DIR}/tools/henge-sim ${PROJECT_SOURCE_DIR})
 henge_unit_test(test_history_store TIER ci SOURCES test_history_store.c LINK sim_history)

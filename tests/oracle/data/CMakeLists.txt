@@ -14,19 +14,19 @@ target_link_libraries(data_oracle PRIVATE data_oracle_objects transfers)
 henge_sim_test(data_oracle_sample TIER ci PROGRAM data_oracle ARGUMENTS --seeds 5)
 
 henge_seeds(seeds 100)
-henge_sim_test(data_oracle TIER ci PROGRAM data_oracle ARGUMENTS --seeds ${seeds})
+henge_sim_test(data_oracle TIER ci SANITIZED long PROGRAM data_oracle ARGUMENTS --seeds ${seeds})
 henge_seeds(seeds 20)
 henge_sim_test(data_oracle_storage_policy TIER ci
     PROGRAM data_oracle ARGUMENTS --policy storage --seeds ${seeds})
 # An installed ring keeps a draining member in the next ring, where it takes a write alone.
-henge_sim_test(data_oracle_delayed_drain TIER ci
+henge_sim_test(data_oracle_delayed_drain TIER ci SANITIZED long
     PROGRAM data_oracle ARGUMENTS --policy storage --seed 2739 --seeds 2)
 # A member leaves just as three others crash, and they later vouch for it.
-henge_sim_test(data_oracle_outvoting_leaver TIER ci
+henge_sim_test(data_oracle_outvoting_leaver TIER ci SANITIZED long
     PROGRAM data_oracle ARGUMENTS --quorum all --seed 266)
 # A retired disk waits for copies whose fills, or whose joins, must not wait for it in turn.
 foreach(seed 45 492 941)
-    henge_sim_test(data_oracle_waiting_retiree_${seed} TIER ci
+    henge_sim_test(data_oracle_waiting_retiree_${seed} TIER ci SANITIZED long
         PROGRAM data_oracle ARGUMENTS --quorum all --seed ${seed})
 endforeach()
 # A member that restarts alone must not take a departure for the loss of a disk.

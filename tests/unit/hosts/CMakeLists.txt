@@ -55,7 +55,7 @@ henge_unit_test(test_conditions TIER quick
     SOURCES test_application_conditions.c test_conditions.c
         ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
-henge_unit_test(test_ownership TIER ci
+henge_unit_test(test_ownership TIER ci SANITIZED long
     SOURCES test_ownership.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
 henge_unit_test(test_kept_placement TIER ci
@@ -72,7 +72,7 @@ henge_unit_test(test_releases TIER ci
     LINK messenger simulation transfers)
 set(owner_list_tests operator.c test_forgetting.c test_new_lists.c test_owner_lists.c
     test_removals.c test_saved_lists.c test_substitutes.c)
-henge_unit_test(test_owner_lists TIER ci
+henge_unit_test(test_owner_lists TIER ci SANITIZED long
     SOURCES ${owner_list_tests} ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation transfers)
 

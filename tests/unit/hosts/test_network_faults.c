@@ -445,7 +445,7 @@ static bool lose_a_third(struct host_datagram *datagram) {
     return random_below(&dice, 3) != 0;
 }
 
-Test(network, packet_loss_and_a_rolling_restart_raise_nothing, TIER_CI) {
+Test(network, packet_loss_and_a_rolling_restart_raise_nothing, TIER_CI_SANITIZED_LONG) {
     for (int i = 0; i < SIZES; i++) {
         reset();
         form(sizes[i]);

@@ -36,7 +36,7 @@ if(URING_FOUND)
     endforeach()
 
     # The conformance suite over an io_uring that sleeps in ppoll, whatever this machine's kernel is.
-    henge_unit_test(test_io_ppoll TIER ci SOURCES ${conformance} ${rules} without_no_iowait.c
+    henge_unit_test(test_io_ppoll TIER ci SANITIZED long SOURCES ${conformance} ${rules} without_no_iowait.c
         LINK io ${CMAKE_DL_LIBS})
     henge_waits(40 test_io_ppoll)
 

@@ -94,7 +94,7 @@ static bool is_new_or_other(struct cluster *cluster, uint32_t from, uint32_t to,
     return message[0] != MESSAGE_BROADCAST || to % 2 == 0;
 }
 
-Test(broadcast, reaches_the_new_half_of_a_cluster_of_two_versions, TIER_CI) {
+Test(broadcast, reaches_the_new_half_of_a_cluster_of_two_versions, TIER_CI_SANITIZED_LONG) {
     struct cluster *cluster = form(901, 120);
     cluster->filter = is_new_or_other;
     for (uint64_t number = 1; number <= 30; number++) {

@@ -104,7 +104,8 @@ Test(lazy_push, a_crowd_reaches_every_member_without_repairs_and_the_offers_end)
     }
 }
 
-Test(lazy_push, members_that_come_one_by_one_are_gossiped_also_after_a_crowd, TIER_CI) {
+Test(lazy_push, members_that_come_one_by_one_are_gossiped_also_after_a_crowd,
+     TIER_CI_SANITIZED_LONG) {
     struct cluster *cluster = cluster_create(6);
     cluster_form(cluster, 2 * JOIN_BURST_MEMBERS);
     cr_assert_gt(sent(cluster, MESSAGE_OFFER), 0);

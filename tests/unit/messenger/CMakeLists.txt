@@ -11,6 +11,6 @@ henge_unit_test(test_messenger_connections TIER quick
 henge_waits(50 test_messenger_connections)
 # Its 128 threads make 8,192 handshakes. Next to tests with many processes, they would get too little
 # of the CPUs.
-henge_unit_test(test_messenger_all_pairs TIER ci SERIAL
+henge_unit_test(test_messenger_all_pairs TIER ci SANITIZED long SERIAL
     SOURCES test_all_pairs.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
     LINK messenger)

@@ -219,7 +219,7 @@ Test(partitions, random_changes_keep_the_balance_and_move_little, TIER_CI_SANITI
     }
 }
 
-Test(partitions, a_cluster_grows_and_shrinks_one_member_at_a_time, TIER_CI) {
+Test(partitions, a_cluster_grows_and_shrinks_one_member_at_a_time, TIER_CI_SANITIZED_LONG) {
     form(3, 3, 3);
     for (uint32_t i = 3; i < 64; i++) {
         change(i, 1);
@@ -361,7 +361,7 @@ static void check_replica_load(void) {
                   layout.members_count, layout.replicas, load);
 }
 
-Test(partitions, more_replicas_than_zones_stay_even_and_balanced, TIER_CI) {
+Test(partitions, more_replicas_than_zones_stay_even_and_balanced, TIER_CI_SANITIZED_LONG) {
     static const uint32_t layouts[][3] = {{9, 3, 5},  {30, 3, 5}, {300, 3, 5}, {20, 2, 4},
                                           {20, 2, 5}, {30, 3, 6}, {31, 3, 7},  {24, 5, 8}};
     struct random random = random_of_seed(5);

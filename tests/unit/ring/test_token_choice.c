@@ -131,7 +131,7 @@ static double median_peak(struct shape shape, size_t members, bool chooses) {
     return (peaks[SALTS / 2 - 1] + peaks[SALTS / 2]) / 2;
 }
 
-Test(token_choice, is_no_worse_than_random_with_weights_or_unequal_zones, TIER_CI) {
+Test(token_choice, is_no_worse_than_random_with_weights_or_unequal_zones, TIER_CI_SANITIZED_LONG) {
     static const struct shape shapes[] = {
         {"a", "123"}, {"a", "1118"},  {"ab", "124"},     {"abc", "1124"},  {"abcde", "123"},
         {"aab", "1"}, {"aabbc", "1"}, {"aaabbcde", "1"}, {"aabcd", "123"}, {"aaaaaaabbc", "1"}};

@@ -9,13 +9,13 @@ henge_unit_test(test_transfers TIER quick SANITIZED long
 henge_unit_test(test_fetch_sources TIER quick
     SOURCES test_fetch_sources.c ${PROJECT_SOURCE_DIR}/services/transfers/fetch_sources.c
     LINK base)
-henge_unit_test(test_default_tokens TIER ci
+henge_unit_test(test_default_tokens TIER ci SANITIZED long
     SOURCES test_default_tokens.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK transfers simulation)
 henge_unit_test(test_places TIER ci
     SOURCES test_places.c stores.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK transfers simulation)
-henge_unit_test(test_unavailable TIER ci SOURCES test_unavailable.c stores.c
+henge_unit_test(test_unavailable TIER ci SANITIZED long SOURCES test_unavailable.c stores.c
     LINK transfers simulation)
 # It needs more hosts than the object that the other tests share has.
 target_sources(test_unavailable PRIVATE ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
@@ -30,7 +30,8 @@ set(quorum_sources test_creation.c test_departures.c test_directories.c test_usa
     test_old_disks.c test_quorum_writes.c test_retirement.c test_tidiness.c test_votes.c stores.c
     test_successors.c test_overlap.c test_two_stores.c
     ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
-henge_unit_test(test_quorum_writes TIER ci SOURCES ${quorum_sources} LINK transfers simulation)
+henge_unit_test(test_quorum_writes TIER ci SANITIZED long
+    SOURCES ${quorum_sources} LINK transfers simulation)
 set(expendable_sources test_expendable.c test_expendable_histories.c cache.c)
 henge_unit_test(test_expendable TIER ci SOURCES ${expendable_sources} LINK fleet)
 

@@ -124,7 +124,7 @@ endforeach()
 henge_kv_variant(kv_without_lua ${PROJECT_SOURCE_DIR}/replication/servers/frontend/scripting/no_interpreter.c)
 henge_integration_test(kv_scripts_without_lua TIER ci SANITIZED long SCRIPT scripts.py
     ARGUMENTS $<TARGET_FILE:example_kv> without_lua $<TARGET_FILE:kv_without_lua>)
-henge_integration_test(kv_slow_patterns TIER ci SCRIPT slow_patterns.py
+henge_integration_test(kv_slow_patterns TIER ci SANITIZED long SCRIPT slow_patterns.py
     ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_integration_test(kv_practice TIER ci SANITIZED long SCRIPT practice.sh
     ARGUMENTS ${PROJECT_BINARY_DIR})

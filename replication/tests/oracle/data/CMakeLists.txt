@@ -20,10 +20,12 @@ foreach(mode managed replica)
 endforeach()
 
 henge_seeds(seeds 60)
-henge_sim_test(data_oracle_managed TIER ci PROGRAM data_oracle ARGUMENTS --managed --seeds ${seeds})
+henge_sim_test(data_oracle_managed TIER ci SANITIZED long
+    PROGRAM data_oracle ARGUMENTS --managed --seeds ${seeds})
 
 henge_seeds(seeds 30)
-henge_sim_test(data_oracle_replica TIER ci PROGRAM data_oracle ARGUMENTS --replica --seeds ${seeds})
+henge_sim_test(data_oracle_replica TIER ci SANITIZED long
+    PROGRAM data_oracle ARGUMENTS --replica --seeds ${seeds})
 henge_sim_test(data_oracle_old_engine TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --only old_engine --seeds 2)
 henge_seeds(seeds 8)
@@ -32,7 +34,7 @@ foreach(fault lost_writes rebuild wrong_clock)
         PROGRAM data_oracle ARGUMENTS --replica --only ${fault} --seeds ${seeds})
 endforeach()
 henge_seeds(seeds 30)
-henge_sim_test(data_oracle_restores TIER ci
+henge_sim_test(data_oracle_restores TIER ci SANITIZED long
     PROGRAM data_oracle ARGUMENTS --replica --only restores --seeds ${seeds})
 henge_sim_test(data_oracle_restored_renewals TIER ci SANITIZED long
     PROGRAM data_oracle ARGUMENTS --replica --only restores --only expiry --seeds ${seeds})
@@ -46,7 +48,7 @@ henge_sim_test(data_oracle_restores_quiet_owner TIER ci
 henge_sim_test(data_oracle_repeated_verification TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --seed 175)
 # Keys without a quorum time out, and share their primary with healthy keys.
-henge_sim_test(data_oracle_outage_is_no_overload TIER ci
+henge_sim_test(data_oracle_outage_is_no_overload TIER ci SANITIZED long
     PROGRAM data_oracle ARGUMENTS --replica --seed 432)
 henge_seeds(seeds 13)
 henge_sim_test(data_oracle_firewalls TIER ci SANITIZED long
@@ -56,15 +58,16 @@ henge_sim_test(data_oracle_splits TIER ci SANITIZED long
     PROGRAM data_oracle ARGUMENTS --replica --only split_check --seeds ${seeds})
 henge_seeds(seeds 20)
 foreach(mode managed replica)
-    henge_sim_test(data_oracle_${mode}_partitions TIER ci
+    henge_sim_test(data_oracle_${mode}_partitions TIER ci SANITIZED long
         PROGRAM data_oracle ARGUMENTS --${mode} --partitions --seeds ${seeds})
 endforeach()
 henge_seeds(seeds 10)
 henge_sim_test(data_oracle_leases TIER ci PROGRAM data_oracle ARGUMENTS --leases --seeds ${seeds})
 henge_sim_test(data_oracle_damage TIER ci PROGRAM data_oracle ARGUMENTS --damage --seeds ${seeds})
-henge_sim_test(data_oracle_postpone TIER ci PROGRAM data_oracle ARGUMENTS --postpone --seeds ${seeds})
+henge_sim_test(data_oracle_postpone TIER ci SANITIZED long
+    PROGRAM data_oracle ARGUMENTS --postpone --seeds ${seeds})
 henge_seeds(seeds 20)
-henge_sim_test(data_oracle_walks TIER ci
+henge_sim_test(data_oracle_walks TIER ci SANITIZED long
     PROGRAM data_oracle ARGUMENTS --directed random_walk --seed 101 --seeds ${seeds})
 data_oracle_directs(replica/directed.c replica/expiry.c replica/leases.c replica/lists.c
     replica/pages.c replica/rebuilds.c)

@@ -11,8 +11,13 @@ file(STRINGS ${PROJECT_SOURCE_DIR}/tests/compat/releases.txt releases REGEX "^[0
 list(TRANSFORM releases REPLACE "^(.......).*" "\\1")
 # Commits between releases whose formats differ from those of both neighbors.
 set(formats 53d5cb7 68c7e60 2f93a84)
+list(GET releases -1 latest)
 foreach(release IN LISTS releases formats)
-    henge_integration_test(stored_data_${release} TIER ci SCRIPT open.py
+    set(sanitized long)
+    if(release STREQUAL latest)
+        set(sanitized ci)
+    endif()
+    henge_integration_test(stored_data_${release} TIER ci SANITIZED ${sanitized} SCRIPT open.py
         ARGUMENTS ${PROJECT_BINARY_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/${release}.tar.xz)
     henge_waits(10 stored_data_${release})
 endforeach()
