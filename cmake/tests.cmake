@@ -142,13 +142,17 @@ function(henge_mutant_names variable)
     set(${variable} ${names} PARENT_SCOPE)
 endfunction()
 
+# The tier of the tests that catch one mutant each. A directory may override it.
+set(HENGE_MUTANT_TIER ci)
+
 # Registers GROUP_finds_MUTANT, which expects the case of the program GROUP_mutants whose name starts
 # with `case` to fail with that mutant.
 function(henge_mutant_test group mutant case)
     henge_mutant_names(mutants)
     string(TOLOWER ${group}_finds_${mutant} name)
     list(FIND mutants ${mutant} number)
-    henge_sim_test(${name} TIER ci PROGRAM ${group}_mutants ARGUMENTS --filter ${case}*)
+    henge_sim_test(${name} TIER ${HENGE_MUTANT_TIER}
+        PROGRAM ${group}_mutants ARGUMENTS --filter ${case}*)
     set_tests_properties(${name} PROPERTIES ENVIRONMENT PLANTED_MUTANT=${number}
         PASS_REGULAR_EXPRESSION "Failing: 1 . Crashing: 0")
 endfunction()

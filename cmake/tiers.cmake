@@ -10,7 +10,7 @@
 # A single Criterion case can have a later tier than its program: see tests/support/tier.h.
 set(HENGE_TIERS quick ci long)
 
-option(HENGE_LONG_TESTS "run twice the seeds, and build henge from scratch as a dependency" OFF)
+option(HENGE_LONG_TESTS "run four times the seeds, and build henge from scratch as a dependency" OFF)
 
 # The target TIER_KIND_tests builds the programs that such tests name in their commands. Add any
 # other program that a test of the later tiers needs to KIND_tests.
@@ -56,7 +56,7 @@ function(henge_seeds variable count)
         math(EXPR count "(${count} + 4) / 5")
     endif()
     if(NOT HENGE_LONG_TESTS)
-        math(EXPR count "(${count} + 1) / 2")
+        math(EXPR count "(${count} + 3) / 4")
     endif()
     set(${variable} ${count} PARENT_SCOPE)
 endfunction()

@@ -45,9 +45,9 @@ if(HENGE_REPLICATION AND HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     henge_needs_installed_tree(check_documented)
     henge_check_test(check_rust TIER ci SCRIPT rust.sh ARGUMENTS ${HENGE_TEST_PREFIX})
     henge_needs_installed_tree(check_rust)
-    henge_check_test(check_dependent_cargo_replica TIER ci
+    henge_check_test(check_dependent_cargo_replica TIER long
         SCRIPT dependents.sh ARGUMENTS cargo_replica TIMEOUT 900)
     henge_check_test(check_without_replication TIER ci
         SCRIPT without_replication.sh ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
-    henge_check_test(check_planted_layers TIER ci SCRIPT layers.sh)
+    henge_check_test(check_planted_layers TIER long SCRIPT layers.sh)
 endif()

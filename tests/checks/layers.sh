@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Plants a forbidden link between folder targets in a copy of the tree, and then one forbidden include after
 # the other: tools/dev/checks/layers must refuse each, naming file, line and rule.
+# Tier: long.
 . "$(dirname "$0")/common.sh"
 copy_tree "$scratch/tree"
 cd "$scratch/tree"

@@ -15,7 +15,9 @@ if(HENGE_SANITIZE STREQUAL "")
     target_compile_definitions(mutant_protocol PUBLIC HENGE_MUTANTS=1)
     henge_sim_test(mutants TIER ci SOURCES mutants.c scenes.c LINK mutant_protocol)
     henge_sim_test(swarm_mutants TIER ci SOURCES swarm_mutants.c LINK mutant_protocol sim_runs)
-    henge_sim_test(stability_mutants TIER ci SOURCES stability_mutants.c LINK mutant_protocol sim_runs)
+    henge_seeds(seeds 20)
+    henge_sim_test(stability_mutants TIER ci SOURCES stability_mutants.c LINK mutant_protocol sim_runs
+        ARGUMENTS ${seeds})
     set_target_properties(mutants swarm_mutants stability_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
 endif()
 
@@ -27,8 +29,12 @@ endforeach()
 
 # The program henge-sim: a failing seed from beginning to end, the command line, and the swarm.
 add_dependencies(sim_tests henge)
+set(profiles henge)
+if(HENGE_LONG_TESTS)
+    list(APPEND profiles lifeguard classic)
+endif()
 henge_sim_test(sim_command TIER ci SANITIZED long
-    SCRIPT command.sh ARGUMENTS ${PROJECT_BINARY_DIR}/tools ${PROJECT_SOURCE_DIR})
+    SCRIPT command.sh ARGUMENTS ${PROJECT_BINARY_DIR}/tools ${PROJECT_SOURCE_DIR} ${profiles})
 henge_sim_test(sim_swarm_sample TIER ci SANITIZED long
     PROGRAM henge_sim ARGUMENTS --swarm --seeds 30 --shrink 20)
 henge_sim_test(sim_thin_link TIER ci PROGRAM henge_sim
@@ -40,7 +46,7 @@ henge_sim_test(sim_shared_link TIER ci SANITIZED long PROGRAM henge_sim
 henge_sim_test(sim_shared_link_large TIER ci SANITIZED long PROGRAM henge_sim
     ARGUMENTS --scenario shared-link --nodes 90 --var POLICY=storage --seed 21 --shrink 0)
 # The zone's rejoin hold ends two minutes after the fault, and its updates fill the link once more.
-henge_sim_test(sim_thin_link_rejoin TIER ci SANITIZED long PROGRAM henge_sim
+henge_sim_test(sim_thin_link_rejoin TIER long PROGRAM henge_sim
     ARGUMENTS --scenario thin-link --nodes 90 --var FOR=300 --var CUT=none --var LEFT=100
         --seed 44 --shrink 0)
 foreach(policy cache storage)

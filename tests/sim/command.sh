@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# command.sh TOOLS ROOT: henge-sim as a user meets it: options, exit codes, messages, JSON, pictures;
-# one seed is one run, also in another process; every built-in scenario runs.
+# command.sh TOOLS ROOT PROFILE...: henge-sim as a user meets it: options, exit codes, messages, JSON, pictures;
+# one seed is one run, also in another process; every built-in scenario runs in these profiles.
 . "$2/tests/checks/common.sh"
 sim=$1/henge-sim
 henge=$1/henge
@@ -144,12 +144,12 @@ else
         "$sim" --scenario "$scratch/stall.sim" --json
 fi
 
-# Every built-in scenario, small and short, in every profile.
+# Every built-in scenario, small and short.
 for name in $("$sim" --list | cut -d ' ' -f 1); do
     [[ $name != managed || -z ${WITHOUT_REPLICATION:-} ]] || continue
-    for profile in henge lifeguard classic; do
+    for profile in "${@:3}"; do
         expect 0 '"violations_count":0' \
-            "$sim" --scenario "$name" --nodes 24 --duration 130 --profile $profile --json --shrink 0
+            "$sim" --scenario "$name" --nodes 24 --duration 130 --profile "$profile" --json --shrink 0
     done
 done
 

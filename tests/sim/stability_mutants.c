@@ -2,13 +2,14 @@
  * needs it.
  *
  * A scenario must keep its promise with every seed, and break it with some seed once the rule is
- * disabled (base/mutant.h). Exits with 0 if all of them do. */
+ * disabled (base/mutant.h). Exits with 0 if all of them do. The argument is the number of seeds. */
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "tools/sim/report/run.h"
 #include <stdio.h>
+#include <stdlib.h>
 
-enum { SEEDS = 4, COMBINATION_SEEDS = 20 /* those clusters are small */ };
+enum { DEFAULT_SEEDS = 20, MUTANT_SEEDS = 4 };
 
 int mutant_active;
 
@@ -179,9 +180,8 @@ static bool keeps_promise(const struct rule *rule, uint64_t seed) {
 }
 
 /* Returns the first seed that breaks the promise, or 0. */
-static unsigned failing_seed(const struct rule *rule, enum mutant mutant) {
+static unsigned failing_seed(const struct rule *rule, enum mutant mutant, unsigned seeds) {
     mutant_active = (int)mutant;
-    const unsigned seeds = rule->mutant == MUTANT_NONE ? COMBINATION_SEEDS : SEEDS;
     for (unsigned seed = 1; seed <= seeds; seed++) {
         if (!keeps_promise(rule, seed)) {
             return seed;
@@ -190,21 +190,31 @@ static unsigned failing_seed(const struct rule *rule, enum mutant mutant) {
     return 0;
 }
 
-int main(void) {
+static bool check_rule(const struct rule *rule, unsigned seeds) {
+    if (rule->mutant != MUTANT_NONE) {
+        const unsigned catching_seed = failing_seed(rule, rule->mutant, MUTANT_SEEDS);
+        if (catching_seed == 0) {
+            printf("%s: the mutant SURVIVES\n", rule->name);
+            return false;
+        }
+        /* These clusters are larger, but the seed that caught the mutant must be among those run. */
+        seeds = seeds / 5 > catching_seed ? seeds / 5 : catching_seed;
+    }
+    const unsigned seed = failing_seed(rule, MUTANT_NONE, seeds);
+    if (seed != 0) {
+        printf("%s: FAILS with seed %u\n", rule->name, seed);
+        return false;
+    }
+    printf("%s: holds with %u seeds\n", rule->name, seeds);
+    return true;
+}
+
+int main(int argc, char **argv) {
+    const unsigned seeds = argc > 1 ? (unsigned)strtoul(argv[1], nullptr, 10) : DEFAULT_SEEDS;
+    ASSERT(seeds > 0);
     int failures = 0;
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
-        const unsigned seed = failing_seed(&rules[i], MUTANT_NONE);
-        if (seed != 0) {
-            printf("%s: FAILS with seed %u\n", rules[i].name, seed);
-            failures++;
-        } else if (rules[i].mutant == MUTANT_NONE) {
-            printf("%s: holds\n", rules[i].name);
-        } else if (failing_seed(&rules[i], rules[i].mutant) == 0) {
-            printf("%s: the mutant SURVIVES\n", rules[i].name);
-            failures++;
-        } else {
-            printf("%s: holds, and the mutant is caught\n", rules[i].name);
-        }
+        failures += !check_rule(&rules[i], seeds);
     }
     return failures > 0;
 }

@@ -53,7 +53,7 @@ function(data_oracle_directs)
     endforeach()
     string(REGEX MATCHALL "SCENARIO\\([a-z_]+, [0-9]" scenarios "${scenarios}")
     list(TRANSFORM scenarios REPLACE "SCENARIO\\(([a-z_]+).*" "\\1")
-    henge_seeds(seeds 6) # some scenarios have three variants
+    henge_seeds(seeds 12) # some scenarios have three variants
     foreach(name ${scenarios})
         henge_sim_test(data_oracle_directed_${name} TIER ci SANITIZED long
             PROGRAM data_oracle ARGUMENTS --directed ${name} --seeds ${seeds})
@@ -77,7 +77,7 @@ if(TARGET mutant_protocol)
     # large share of the seeds do: the search stays short whatever happens to their schedules.
     function(data_oracle_finds name mutant)
         string(TOLOWER data_oracle_finds_${name} name)
-        henge_sim_test(${name} TIER ci
+        henge_sim_test(${name} TIER ${HENGE_MUTANT_TIER}
             PROGRAM data_oracle_mutants ARGUMENTS --mutant ${mutant} --stop --seeds 200 ${ARGN})
         set_tests_properties(${name} PROPERTIES PASS_REGULAR_EXPRESSION "\n1 of [0-9]+ seeds failed"
             FAIL_REGULAR_EXPRESSION "aborted")

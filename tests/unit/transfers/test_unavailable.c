@@ -1,5 +1,6 @@
 /* tests/unit/transfers/test_unavailable.c - keys_unavailable after members have been removed
  * together: whom it names, and how its estimate compares with what the stores really have. */
+#include "tests/support/tier.h"
 #include "tests/unit/transfers/quorum_stores.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -141,7 +142,7 @@ Test(unavailable, two_of_sixty) {
     check((struct shape){.members = 60, .removed = 2, .replicas = 3});
 }
 
-Test(unavailable, three_of_sixty_with_two_replicas_in_three_zones) {
+Test(unavailable, three_of_sixty_with_two_replicas_in_three_zones, TIER_LONG) {
     check((struct shape){.members = 60, .removed = 3, .replicas = 2, .zones = 3});
 }
 
