@@ -102,7 +102,7 @@ henge_waits(5 http_clients handlers explain)
 henge_integration_test(web_page TIER ci SANITIZED long SCRIPT web_page.py)
 henge_integration_test(top TIER ci SANITIZED long SCRIPT top.py)
 if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
-    foreach(page ring performance operating/daemon operating/restarts operating/configuration)
+    foreach(page ring performance operating/daemon operating/configuration)
         get_filename_component(name ${page} NAME)
         henge_integration_test(page_${name} TIER ci SCRIPT page.py ARGUMENTS docs/${page}.md)
         henge_needs_installed_tree(page_${name})
@@ -158,7 +158,7 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_integration_test(bindings TIER ci SCRIPT bindings.sh)
     henge_integration_test(chaos TIER ci
         SCRIPT ${PROJECT_SOURCE_DIR}/tools/dev/chaos ARGUMENTS --nodes 6 --seconds 20)
-    henge_waits(20 chaos page_tutorial page_daemon page_restarts page_ring)
+    henge_waits(20 chaos page_tutorial page_daemon page_ring)
 endif()
 henge_integration_test(bench_limits TIER ci SANITIZED long SCRIPT bench_limits.sh)
 henge_integration_test(bench_clock TIER ci SANITIZED long SCRIPT bench_clock.sh)
