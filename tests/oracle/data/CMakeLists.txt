@@ -93,7 +93,7 @@ if(TARGET mutant_protocol)
         endforeach()
     endfunction()
 
-    # Each guarantee of docs/transfers.md.
+    # Each invariant of docs/internals/transfers.md.
     data_oracle_finds_each("" "" DELETES_WITHOUT_EVIDENCE RETURNS_WITHOUT_FETCHING
         FORMER_OWNERS_FORGOTTEN UNKNOWN_IS_EMPTY RESTART_FORGETS REFETCHES_EVERYTHING)
 

@@ -1,5 +1,6 @@
-/* What nodes that have no reliable list of owners yet may claim and pass on (docs/majority.md), in
- * simulated time. CMakeLists.txt names the mutants that these cases catch. */
+/* What nodes that have no reliable list of owners yet may claim and pass on
+ * (docs/internals/majority.md), in simulated time. CMakeLists.txt names the mutants that these
+ * cases catch. */
 #include "core/runtime/runtime_internal.h"
 #include "membership/membership_internal.h"
 #include "membership/owners/owners_internal.h"

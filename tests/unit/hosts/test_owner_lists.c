@@ -1,5 +1,5 @@
-/* How lists of owners that differ converge (docs/majority.md), in simulated time. CMakeLists.txt
- * names the mutants that these cases catch. */
+/* How lists of owners that differ converge (docs/internals/majority.md), in simulated time.
+ * CMakeLists.txt names the mutants that these cases catch. */
 #include "tests/unit/hosts/operator.h"
 #include <criterion/criterion.h>
 

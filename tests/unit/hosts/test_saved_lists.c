@@ -1,5 +1,5 @@
-/* What a restart from a data_dir does to the list of owners (docs/majority.md), in simulated time.
- * CMakeLists.txt names the mutants that these cases catch. */
+/* What a restart from a data_dir does to the list of owners (docs/internals/majority.md), in
+ * simulated time. CMakeLists.txt names the mutants that these cases catch. */
 #include "base/hash.h"
 #include "core/storage/owners_file.h"
 #include "tests/unit/hosts/operator.h"

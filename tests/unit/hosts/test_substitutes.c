@@ -1,4 +1,4 @@
-/* Which new owner takes the place of a dead one (docs/majority.md), in simulated time.
+/* Which new owner takes the place of a dead one (docs/internals/majority.md), in simulated time.
  * CMakeLists.txt names the mutants that these cases catch. */
 #include "tests/unit/hosts/operator.h"
 #include <criterion/criterion.h>

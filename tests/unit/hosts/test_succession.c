@@ -1,5 +1,5 @@
-/* Which of two processes keeps a name after a partition (docs/lifecycle.md). Whole nodes, in
- * simulated time. */
+/* Which of two processes keeps a name after a partition (docs/internals/lifecycle.md). Whole nodes,
+ * in simulated time. */
 #include "tests/support/hosts.h"
 #include <criterion/criterion.h>
 #include <stdio.h>

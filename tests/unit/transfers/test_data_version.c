@@ -1,5 +1,5 @@
 /* An engine's database that has gone back in time, is another one, or is missing, while henge's own
- * files are current (docs/quorums.md). Whole nodes in simulated time. */
+ * files are current (docs/internals/disks.md). Whole nodes in simulated time. */
 #include "base/hash.h"
 #include "tests/unit/transfers/quorum_stores.h"
 #include <signal.h>

@@ -1,5 +1,5 @@
-/* What a store requires of its data_dir (docs/transfers.md), and the disks that have gone back in
- * time (docs/quorums.md). Whole nodes in simulated time. */
+/* What a store requires of its data_dir (docs/reference/data-dir.md), and the disks that have gone
+ * back in time (docs/internals/disks.md). Whole nodes in simulated time. */
 #include "tests/unit/transfers/quorum_stores.h"
 #include <signal.h>
 #include <sys/resource.h>

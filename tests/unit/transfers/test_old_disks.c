@@ -1,4 +1,4 @@
-/* has_quorum_writes (docs/quorums.md): what keeps old data from coming back. Whole nodes in
+/* has_quorum_writes (docs/internals/disks.md): what keeps old data from coming back. Whole nodes in
  * simulated time. */
 #include "tests/unit/transfers/quorum_stores.h"
 #include <signal.h>

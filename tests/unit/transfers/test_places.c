@@ -1,5 +1,5 @@
 /* A member gains no place in the ring without its data, and loses none in a restart
- * (docs/lifecycle.md). Whole nodes with stores, in simulated time. */
+ * (docs/internals/lifecycle.md). Whole nodes with stores, in simulated time. */
 #include "tests/unit/transfers/stores.h"
 #include <criterion/criterion.h>
 

@@ -1,4 +1,4 @@
-/* has_quorum_writes (docs/quorums.md): when a copy stays complete. Whole nodes in simulated
+/* has_quorum_writes (docs/internals/disks.md): when a copy stays complete. Whole nodes in simulated
  * time. */
 #include "tests/unit/transfers/quorum_stores.h"
 

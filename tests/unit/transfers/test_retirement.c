@@ -1,5 +1,5 @@
-/* has_quorum_writes (docs/quorums.md): when a removed member stops being a holder. Whole nodes in
- * simulated time. */
+/* has_quorum_writes (docs/internals/disks.md): when a removed member stops being a holder. Whole
+ * nodes in simulated time. */
 #include "services/transfers/outgoing.h"
 #include "tests/unit/transfers/quorum_stores.h"
 #include <stdio.h>

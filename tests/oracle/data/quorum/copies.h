@@ -1,7 +1,7 @@
 /* tests/oracle/data/quorum/copies.h - what must be readable while members are down. A disk keeps
  * its copy of a key from the moment that it is complete, until it is lost, the ring of any member
  * with a majority gives the key to others, or its member gives it up in one of the ways that
- * docs/quorums.md lists under "Restarts and absences". */
+ * docs/internals/disks.md lists under "Restarts and absences". */
 #ifndef TESTS_ORACLE_DATA_QUORUM_COPIES_H
 #define TESTS_ORACLE_DATA_QUORUM_COPIES_H
 
