@@ -53,7 +53,7 @@ add_custom_command(OUTPUT ${catalog}
 add_library(sim_runs STATIC report/broadcast_measures.c report/impact_measures.c report/measures.c report/report.c report/run.c report/samples.c scenario/scenario.c
     scenario/scenario_hosts.c scenario/scenario_settings.c scenario/scenario_values.c scenario/scenario_verbs.c report/shrink.c report/summary.c scenario/swarm.c
     scenario/swarm_correlated.c scenario/swarm_sequence.c command_scenario.c report/detection.c
-    report/datagram_measures.c
+    report/datagram_measures.c report/update_measures.c
     report/copy_measures.c report/epoch_measures.c report/timeline_gather.c report/chart.c report/timeline_svg.c report/timeline_text.c ${catalog})
 target_link_libraries(sim_runs PUBLIC sim sim_checkers impact PkgConfig::JANSSON)
 

@@ -3,6 +3,7 @@
 #include "tools/sim/report/run.h"
 #include "tools/sim/report/summary.h"
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -95,6 +96,44 @@ Test(measures, an_update_reaches_all_others) {
     cr_expect_gt(figures->dissemination.median_ns, 0);
     cr_expect_lt(figures->dissemination.max_ns, NS_PER_S);
     cr_expect_gt(figures->update_bytes, 19 * 40);
+}
+
+static double update_bytes_with(const char *faults) {
+    char text[256];
+    snprintf(text, sizeof(text), "nodes 20\nduration 40\nat 10 mark\nat 20 metadata 4\n%s\n",
+             faults);
+    run(text);
+    reading_close();
+    return (double)result.figures.update_bytes;
+}
+
+/* The margin is for chance, and for the member that is missing. */
+Test(measures, other_gossip_is_no_traffic_of_an_update) {
+    static const char *const faults[] = {
+        "at 11 crash 7",             /* before the update */
+        "at 19 crash 7",             /* in the same packets */
+        "at 25 crash 7",             /* after it */
+        "at 25 restart 7 after 1",   /* gets the updated record with the whole table */
+        "at 25 pause 4 for 3",       /* the origin refutes with that record */
+        "at 25 broadcast 7 100",     /* uses the same channel */
+        "at 9.999 metadata 10..19"}; /* still in flight at the mark */
+    const double alone = update_bytes_with("");
+    for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
+        cr_expect_float_eq(update_bytes_with(faults[i]) / alone, 1, 0.15, "%s: %llu, not %.0f",
+                           faults[i], (unsigned long long)result.figures.update_bytes, alone);
+    }
+}
+
+Test(measures, a_node_that_starts_later_does_not_prolong_a_detection) {
+    run("nodes 10\nduration 50\nset ring.policy storage\nat 10 mark\nat 10 crash 3\n"
+        "at 40 restart 7 after 1\n");
+    cr_expect_eq(result.figures.detect.count, 9);
+    cr_expect_lt(result.figures.detect_all.max_ns, 30 * NS_PER_S, "the restart is after 31 s");
+}
+
+Test(measures, a_broadcast_from_before_the_mark_costs_nothing) {
+    run("nodes 20\nduration 15\nat 9.999 broadcast 2 40\nat 10 mark\n");
+    cr_expect_eq(result.figures.broadcasts.bytes, 0);
 }
 
 Test(measures, an_update_that_nobody_hears_is_missed) {

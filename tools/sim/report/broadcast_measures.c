@@ -2,8 +2,8 @@
 #include "tools/sim/report/broadcast_measures.h"
 #include "base/hash.h"
 #include "base/map.h"
-#include "membership/wire/message.h"
 #include "membership/wire/outbox.h"
+#include "membership/wire/wire.h"
 #include "tools/sim/engine/sim_memory.h"
 #include <stdlib.h>
 
@@ -17,6 +17,10 @@ struct broadcast_measures {
     struct memory memory;
     struct map places;
 };
+
+static uint64_t key_of(uint64_t origin, uint64_t generation, uint64_t sequence) {
+    return hash64_pair(hash64_pair(origin, generation), sequence);
+}
 
 static void note_sent(struct broadcast_measures *measures, uint32_t origin, uint64_t key) {
     const uint32_t hosts = sim_settings(measures->sim)->hosts;
@@ -35,8 +39,7 @@ static void note_sent(struct broadcast_measures *measures, uint32_t origin, uint
 static void on_broadcast(void *context, struct sim *sim, uint32_t host,
                          const struct broadcast_message *message) {
     struct broadcast_measures *measures = context;
-    const uint64_t key =
-        hash64_pair(hash64_pair(message->origin, message->generation), message->sequence);
+    const uint64_t key = key_of(message->origin, message->generation, message->sequence);
     if (!measures->is_marked) {
         return;
     }
@@ -51,14 +54,29 @@ static void on_broadcast(void *context, struct sim *sim, uint32_t host,
     }
 }
 
+/* Broadcasts from before the mark may still be in flight, and do not count. */
 static void on_send(void *context, struct sim *sim, uint32_t from, uint32_t to, uint8_t channel,
                     const uint8_t *message, size_t bytes) {
     struct broadcast_measures *measures = context;
     (void)sim;
     (void)from;
     (void)to;
-    if (measures->is_marked && channel == CHANNEL_GOSSIP && message[0] == MESSAGE_BROADCAST) {
-        measures->counts.bytes += bytes + SIM_PACKET_OVERHEAD;
+    if (channel != CHANNEL_GOSSIP || message[0] != MESSAGE_BROADCAST) {
+        return;
+    }
+    struct bytes_reader reader = bytes_reader_of(message, bytes);
+    (void)bytes_get(&reader, MESSAGE_HEADER_BYTES);
+    size_t carried_bytes = 0;
+    struct wire_broadcast one;
+    for (uint16_t left = bytes_get_u16(&reader); left > 0 && wire_broadcast_get(&reader, &one);
+         left--) {
+        if (map_find(&measures->places, key_of(one.origin, one.generation, one.sequence)) != NULL) {
+            carried_bytes += (size_t)WIRE_BROADCAST_BYTES + one.payload_bytes;
+        }
+    }
+    if (carried_bytes > 0) {
+        measures->counts.bytes +=
+            carried_bytes + SIM_PACKET_OVERHEAD + MESSAGE_HEADER_BYTES + WIRE_COUNT_BYTES;
     }
 }
 

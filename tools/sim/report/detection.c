@@ -15,12 +15,14 @@ struct watched {
     uint64_t begun_ns; /* NEVER: nothing to watch */
     uint64_t first_ns, last_ns;
     uint32_t nodes; /* that know */
+    uint64_t boots; /* of all hosts, before it began */
 };
 
 struct host_watch {
     struct watched crash, outage, update;
     uint64_t flagged_ns;   /* when a node last stopped considering this host ALIVE */
     uint32_t update_nodes; /* that should learn of it */
+    uint64_t boot;         /* its number among those of all hosts; NEVER after an exit */
 };
 
 struct detection {
@@ -28,7 +30,7 @@ struct detection {
     struct host_watch *hosts;
     uint32_t count;
     struct samples detect, first, all, flag_all, outage, outage_first, spread;
-    uint64_t crashes, outages, updates, undelivered;
+    uint64_t boots, crashes, outages, updates, undelivered;
     uint64_t dead_seen_healthy, dead_seen_faulty;
 };
 
@@ -59,8 +61,14 @@ static bool is_up(const struct detection *detection, uint32_t host) {
     return detection->truth.is_up(detection->truth.context, host);
 }
 
-static void begin(struct watched *watched, uint64_t now_ns) {
-    *watched = (struct watched){.begun_ns = now_ns};
+static void begin(const struct detection *detection, struct watched *watched, uint64_t now_ns) {
+    *watched = (struct watched){.begun_ns = now_ns, .boots = detection->boots};
+}
+
+/* A node that starts later learns of a death when it joins, which says nothing about detection. */
+static bool is_witness(const struct detection *detection, uint32_t host,
+                       const struct watched *watched) {
+    return detection->hosts[host].boot <= watched->boots;
 }
 
 /* One more node knows. */
@@ -105,7 +113,9 @@ static void note_death(struct detection *detection, uint32_t host, uint32_t subj
     const struct detection_truth *truth = &detection->truth;
     struct host_watch *watch = &detection->hosts[subject];
     if (!is_up(detection, subject)) {
-        learn(&watch->crash, now_ns, &detection->detect);
+        if (is_witness(detection, host, &watch->crash)) {
+            learn(&watch->crash, now_ns, &detection->detect);
+        }
         return;
     }
     if (truth->was_faulty(truth->context, subject)) {
@@ -113,7 +123,7 @@ static void note_death(struct detection *detection, uint32_t host, uint32_t subj
     } else {
         detection->dead_seen_healthy++;
     }
-    if (!truth->was_faulty(truth->context, host)) {
+    if (!truth->was_faulty(truth->context, host) && is_witness(detection, host, &watch->outage)) {
         learn(&watch->outage, now_ns, &detection->outage);
     }
 }
@@ -144,7 +154,8 @@ uint8_t detection_changes_of(const struct member_change *change, const struct re
 
 void detection_change(struct detection *detection, uint32_t host, uint32_t subject, uint8_t changes,
                       uint64_t now_ns) {
-    if (changes & DETECTION_FLAGGED) {
+    if ((changes & DETECTION_FLAGGED) &&
+        is_witness(detection, host, &detection->hosts[subject].crash)) {
         detection->hosts[subject].flagged_ns = now_ns;
     }
     if (changes & DETECTION_DEAD) {
@@ -162,12 +173,8 @@ static void note_update(struct detection *detection, struct host_watch *watch, u
     }
     detection->updates++;
     close_update(detection, watch);
-    begin(&watch->update, now_ns);
+    begin(detection, &watch->update, now_ns);
     watch->update_nodes = up - 1;
-}
-
-uint64_t detection_updates(const struct detection *detection) {
-    return detection->updates;
 }
 
 static bool is_outage(const struct sim_action *action) {
@@ -186,12 +193,12 @@ void detection_action(struct detection *detection, const struct sim_action *acti
         } else if (is_end || !is_up(detection, host)) {
             continue;
         } else if (action->kind == SIM_CRASH) {
-            begin(&watch->crash, now_ns);
+            begin(detection, &watch->crash, now_ns);
             detection->crashes++;
         } else if (action->kind == SIM_METADATA) {
             note_update(detection, watch, now_ns);
         } else if (is_outage(action) && watch->outage.begun_ns == NEVER) {
-            begin(&watch->outage, now_ns);
+            begin(detection, &watch->outage, now_ns);
             detection->outages++;
         }
     }
@@ -200,6 +207,8 @@ void detection_action(struct detection *detection, const struct sim_action *acti
 void detection_boot(struct detection *detection, uint32_t host, bool is_end) {
     struct host_watch *watch = &detection->hosts[host];
     close_update(detection, watch);
+    /* A node restores its saved members before its start is reported. */
+    watch->boot = is_end ? NEVER : ++detection->boots;
     if (is_end) {
         close_outage(detection, watch);
     } else {

@@ -36,8 +36,6 @@ void detection_boot(struct detection *detection, uint32_t host, bool is_end);
 void detection_change(struct detection *detection, uint32_t host, uint32_t subject, uint8_t changes,
                       uint64_t now_ns);
 
-/* The number of metadata updates so far. */
-uint64_t detection_updates(const struct detection *detection);
 /* Sets the fields about crashes, outages, updates and deaths. Call this once, at the end. */
 void detection_finish(struct detection *detection, struct figures *out);
 

@@ -25,10 +25,8 @@ struct figures {
     /* A metadata change: until one more node holds the new payload. */
     struct spread dissemination;
     uint64_t updates;
-    uint64_t undelivered; /* pairs of update and live node, by the next one of the same host */
-    /* Datagrams of gossip, the idle part before the first taken off; UINT64_MAX: none, or nothing
-     * is left. */
-    uint64_t update_bytes;
+    uint64_t undelivered;  /* pairs of update and live node, by the next one of the same host */
+    uint64_t update_bytes; /* per update (update_measures.h); UINT64_MAX if there was none */
     struct broadcast_counts broadcasts;
     struct spread broadcast; /* over broadcasts and nodes */
     struct epoch_counts topology;

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "tools/sim/impact/distinct.h"
 #include "tools/sim/report/detection.h"
+#include "tools/sim/report/update_measures.h"
 #include "tools/sim/engine/sim_memory.h"
 #include <math.h>
 #include <stdlib.h>
@@ -18,6 +19,7 @@ struct host_watch {
 struct measures {
     struct sim *sim;
     const struct checkers *checkers;
+    struct update_measures *updates;
     struct broadcast_measures *broadcasts;
     struct epoch_measures *epochs;
     struct impact_measures *impact;
@@ -26,8 +28,6 @@ struct measures {
     uint32_t count;
     bool is_marked;
     uint64_t marked_ns;
-    uint64_t first_update_ns,
-        idle_channel_bytes; /* of the time from the mark to the first update */
     uint64_t bytes_max;
     uint64_t seconds, host_seconds; /* since the mark; of hosts that were up */
     struct distinct views;
@@ -67,27 +67,12 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
     }
 }
 
-static uint64_t channel_bytes(const struct measures *measures) {
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; i < measures->count; i++) {
-        const struct sim_traffic *traffic = sim_traffic(measures->sim, i);
-        bytes += traffic->bytes_channel[CHANNEL_GOSSIP] -
-                 measures->hosts[i].marked.bytes_channel[CHANNEL_GOSSIP];
-    }
-    return bytes;
-}
-
 static void on_action(void *context, struct sim *sim, const struct sim_action *action,
                       bool is_end) {
     struct measures *measures = context;
-    if (!measures->is_marked) {
-        return;
+    if (measures->is_marked) {
+        detection_action(measures->detection, action, is_end, sim_now_ns(sim));
     }
-    if (action->kind == SIM_METADATA && detection_updates(measures->detection) == 0) {
-        measures->first_update_ns = sim_now_ns(sim);
-        measures->idle_channel_bytes = channel_bytes(measures);
-    }
-    detection_action(measures->detection, action, is_end, sim_now_ns(sim));
 }
 
 static void on_boot(void *context, struct sim *sim, uint32_t host, bool is_end) {
@@ -133,6 +118,7 @@ struct measures *measures_create(struct sim *sim, const struct checkers *checker
                                     .on_action = on_action,
                                     .on_boot = on_boot};
     sim_observe(sim, &observer);
+    measures->updates = update_measures_create(sim);
     measures->broadcasts = broadcast_measures_create(sim);
     measures->epochs = epoch_measures_create(sim, checkers);
     measures->impact = impact_measures_create(sim);
@@ -144,6 +130,7 @@ void measures_destroy(struct measures *measures) {
     impact_measures_destroy(measures->impact);
     epoch_measures_destroy(measures->epochs);
     broadcast_measures_destroy(measures->broadcasts);
+    update_measures_destroy(measures->updates);
     distinct_deinit(&measures->views);
     free(measures->hosts);
     free(measures);
@@ -155,6 +142,7 @@ void measures_mark(struct measures *measures) {
     impact_measures_mark(measures->impact);
     epoch_measures_mark(measures->epochs);
     broadcast_measures_mark(measures->broadcasts);
+    update_measures_mark(measures->updates);
     datagram_measures_start(measures->sim, &measures->datagrams);
     for (uint32_t i = 0; i < measures->count; i++) {
         struct host_watch *watch = &measures->hosts[i];
@@ -233,15 +221,6 @@ static void get_traffic(const struct measures *measures, struct figures *out) {
     out->bytes_per_node_s_max = measures->bytes_max;
 }
 
-static uint64_t update_bytes(const struct measures *measures, uint64_t updates) {
-    uint64_t bytes = channel_bytes(measures);
-    uint64_t idle_ms = (measures->first_update_ns - measures->marked_ns) / NS_PER_MS;
-    uint64_t after_ms = (sim_now_ns(measures->sim) - measures->first_update_ns) / NS_PER_MS;
-    uint64_t idle_bytes = measures->idle_channel_bytes +
-                          (idle_ms > 0 ? measures->idle_channel_bytes * after_ms / idle_ms : 0);
-    return bytes > idle_bytes ? (bytes - idle_bytes) / updates : UINT64_MAX;
-}
-
 static bool is_owner(const struct member *member) {
     return member != NULL && (member->status == HENGE_ALIVE || member->status == HENGE_SUSPECT) &&
            member->record->ring_state != HENGE_RING_JOINING;
@@ -286,7 +265,8 @@ void measures_get(struct measures *measures, struct figures *out) {
     out->broadcast = samples_spread(broadcast_delays);
     epoch_measures_get(measures->epochs, &out->topology, &epoch_delays);
     out->epoch_reach = samples_spread(epoch_delays);
-    out->update_bytes = out->updates > 0 ? update_bytes(measures, out->updates) : UINT64_MAX;
+    out->update_bytes =
+        out->updates > 0 ? update_measures_bytes(measures->updates) / out->updates : UINT64_MAX;
     out->views_at_end = views_of_now(measures);
     out->faulty_owners = faulty_owners(measures);
     out->has_impact = impact_measures_get(measures->impact, &out->impact, &out->copies);

@@ -43,8 +43,9 @@ struct report_head {
  *                             nodes that marked a running member dead, directly or through gossip
  *   crashes, undetected       crashed hosts; pairs of a host that is still down and a live node
  *                             that considers it ALIVE or SUSPECT at the end
- *   detect_ms                 from a crash until a node marks it dead, over crashes and nodes;
- *                             detect_first_ms and detect_all_ms: until the first and the last node
+ *   detect_ms                 from a crash until a node marks it dead, over crashes and the nodes
+ *                             that were running then; detect_first_ms and detect_all_ms: until the
+ *                             first and the last of those
  *   flag_all_ms               from a crash until the last node suspects it or marks it dead, and so
  *                             flags it as down in its routes
  *   outages, outage_ms, outage_first_ms
@@ -53,8 +54,8 @@ struct report_head {
  *   updates, dissemination_ms metadata changes, and the time for one to reach each node
  *   undelivered               pairs of an update and a live node that lacked it when the host
  *                             changed again or exited, or the run ended
- *   update_bytes              gossip bytes of all nodes per update, less the idle rate measured
- *                             between the mark and the first update
+ *   update_bytes              what all nodes send in datagrams to spread one update, including
+ *                             encryption overhead, but no gossip about anything else
  *   broadcasts                sent; expected (pairs of a broadcast and another live node that
  *                             supports them); received; ms until then; bytes_per_node
  *   topology                  null in gossip mode. epoch, record_bytes: of the last commit; behind:
