@@ -128,6 +128,8 @@ add_executable(bench_cluster
     cluster/results/curves.c cluster/results/output.c cluster/results/page.c
     cluster/results/record.c cluster/results/request.c cluster/results/results.c
     cluster/results/input.c cluster/results/json_file.c cluster/results/sweep.c cluster/results/table.c
+    cluster/results/figure.c cluster/results/phrases.c cluster/results/tradeoff.c
+    cluster/results/resume.c cluster/results/sweep_plan.c
     cluster/results/run_report.c cluster/results/timeline.c cluster/results/wording.c)
 target_link_libraries(bench_cluster PRIVATE
     bench_report control_client tools_common daemons runtime Threads::Threads)

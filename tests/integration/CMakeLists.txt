@@ -164,6 +164,7 @@ henge_integration_test(bench_limits TIER ci SANITIZED long SCRIPT bench_limits.s
 henge_integration_test(bench_clock TIER ci SANITIZED long SCRIPT bench_clock.sh)
 henge_integration_test(bench_results TIER ci SANITIZED long SCRIPT bench_results.py
     ARGUMENTS Quick Report Files Draws Escapes Suspension Slurm)
+henge_integration_test(bench_sweeps TIER ci SANITIZED long SCRIPT bench_sweeps.py)
 henge_integration_test(bench_results_phases TIER long TIMEOUT 900
     SCRIPT bench_results.py ARGUMENTS Slow)
 if(BENCH_MPICH_FOUND AND HENGE_SANITIZE STREQUAL "") # MPICH is not instrumented

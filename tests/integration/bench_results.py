@@ -91,7 +91,7 @@ class Quick(Case):
         self.assertNotRegex(page, "src=|href=|<script")
         charts = [ElementTree.fromstring(svg) for svg in re.findall("(?s)<svg.*?</svg>", page)]
         self.assertEqual([chart.get("aria-label") for chart in charts],
-                         ["Update propagation (ms)", "Cluster benchmark on 3 real nodes"])
+                         ["Update propagation", "Cluster benchmark on 3 real nodes"])
 
     def test_a_sweep_runs_every_combination_as_the_simulator_would(self) -> None:
         self.bench(f"{SIMULATED} --sweep nodes=6,9 --sweep FOR=1,2 --sweep gossip.fanout=3,5 "
@@ -208,7 +208,7 @@ class Quick(Case):
         page = Path("c.html").read_text()
         self.assertIn("<th>change</th>", page)
         self.assertIn("<td>-50.0%, beyond the spread</td>", page)
-        self.assertIn(">probe.period_ms=500</text>", page)
+        self.assertIn(">probe period 500 ms</text>", page)
         self.assertNotIn("file=", page)
 
     def test_a_legend_falls_back_on_the_build_and_then_on_the_file(self) -> None:

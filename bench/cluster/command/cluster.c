@@ -59,6 +59,7 @@
  *
  * Exit codes: 0 printed, 1 something timed out or could not be written, 2 usage. */
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/clock_mode.h"
 #include "bench/cluster/engine/keeper.h"
 #include "bench/cluster/results/commands.h"
 #include "bench/cluster/results/output.h"
@@ -120,6 +121,15 @@ static bool members_fit(void) {
                          options->config.members_max, members);
 }
 
+static bool dry_run(void) {
+    if (!members_fit() || !loss_prepare() || !nodes_check()) {
+        return false;
+    }
+    record_dry_run(&cluster.options.config, clock_mode_name(cluster.options.clock),
+                   plan_scenario() != NULL ? plan_scenario()->settings.seed : 0, 0);
+    return true;
+}
+
 static int run_without_nodes(void) {
     if (results_request.is_comparing) {
         return command_compare();
@@ -150,7 +160,7 @@ static int run_command(int count, char **arguments) {
         return run_without_nodes();
     }
     if (results_request.is_dry_run) {
-        return members_fit() && loss_prepare() && nodes_check() ? 0 : 1;
+        return dry_run() ? 0 : 1;
     }
     watch_open();
     if (!members_fit() || !loss_prepare() || !busy_prepare() || !nodes_open() || !run()) {

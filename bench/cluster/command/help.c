@@ -57,6 +57,9 @@ static const char results_help[] =
     "                   or a scenario variable; several sweeps run every combination\n"
     "  --repeat N       run everything N times, 1..1000 (1); scenarios get consecutive seeds\n"
     "  --simulate       run the scenario in the simulator instead of on real nodes\n"
+    "  --jobs N         simulations to run at a time, 1..256 (one per CPU, if they fit in\n"
+    "                   memory); runs on real nodes never overlap\n"
+    "  --resume         continue the sweep that the file of --output holds\n"
     "  --dry-run        only check the options, and that the nodes fit on this machine\n"
     "  --read FILE...   merge and show saved results, without running anything\n"
     "  --compare A B    compare two files of saved results\n"
@@ -65,9 +68,11 @@ static const char results_help[] =
     "  --output FILE    save that JSON object\n"
     "  --csv FILE       save every result with its settings, one per line\n"
     "  --html FILE      write a page with scaling curves, distributions and timelines\n"
-    "  --svg FILE       write one chart: a run's timeline, or a sweep's first metric\n"
+    "  --svg FILE       write one chart: a run's timeline, or a sweep's main result\n"
     "  --metric TEXT    in reports and charts, show the results with TEXT in their names\n"
-    "                   or, failing that, their labels (the main results)\n"
+    "                   or, failing that, their labels (the main results). Given twice, it\n"
+    "                   plots the first against the second, as in --metric latency\n"
+    "                   --metric traffic\n"
     "  --all            show every result; the same as --metric all\n";
 
 void help_print(void) {

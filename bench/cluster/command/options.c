@@ -3,6 +3,7 @@
 #include "bench/cluster/clock_mode.h"
 #include "bench/cluster/command/help.h"
 #include "bench/cluster/command/node_settings.h"
+#include "bench/cluster/results/child.h"
 #include "bench/cluster/results/request.h"
 #include "bench/cluster/scenario/plan.h"
 #include <getopt.h>
@@ -57,7 +58,7 @@ static const struct word {
         SETTING,
         VARIABLE,
         SWEEP,
-        ALL_METRICS,
+        METRIC,
         HELP
     } kind;
     void *value;
@@ -93,6 +94,8 @@ static const struct word {
              /* The options from here on do not describe a run: see describes_run. */
              {"sweep", SWEEP, NULL, 0, 0},
              {"repeat", NUMBER, &results_request.repeat, 1, RUNS_MAX},
+             {"jobs", NUMBER, &results_request.jobs, 1, CHILDREN_MAX},
+             {"resume", ON, &results_request.is_resuming, 0, 0},
              {"dry-run", ON, &results_request.is_dry_run, 0, 0},
              {"read", ON, &results_request.is_reading, 0, 0},
              {"compare", ON, &results_request.is_comparing, 0, 0},
@@ -101,8 +104,8 @@ static const struct word {
              {"csv", TEXT, &results_request.paths[FORMAT_CSV], 0, 0},
              {"html", TEXT, &results_request.paths[FORMAT_HTML], 0, 0},
              {"svg", TEXT, &results_request.paths[FORMAT_SVG], 0, 0},
-             {"metric", TEXT, &results_request.metric, 0, 0},
-             {"all", ALL_METRICS, NULL, 0, 0},
+             {"metric", METRIC, NULL, 0, 0},
+             {"all", ON, &results_request.shows_all, 0, 0},
              {"help", HELP, NULL, 0, 0}};
 enum { WORDS = sizeof(words) / sizeof(words[0]) };
 
@@ -166,8 +169,8 @@ static bool take(const struct word *word, const char *text) {
     case SWEEP:
         request_add_sweep(text);
         return true;
-    case ALL_METRICS:
-        results_request.metric = "all";
+    case METRIC:
+        request_add_metric(text);
         return true;
     case HELP:
         break;
@@ -366,7 +369,7 @@ static json_t *value_json(const struct word *word) {
     case SETTING:
     case VARIABLE:
     case SWEEP:
-    case ALL_METRICS:
+    case METRIC:
     case HELP:
         break;
     }
@@ -390,8 +393,7 @@ static bool complete(void) {
 
 static void table_fill(struct option table[WORDS]) {
     for (int i = 0; i < WORDS; i++) {
-        const bool is_alone = words[i].kind == ON || words[i].kind == OFF ||
-                              words[i].kind == ALL_METRICS || words[i].kind == HELP;
+        const bool is_alone = words[i].kind == ON || words[i].kind == OFF || words[i].kind == HELP;
         table[i] = (struct option){words[i].name, is_alone ? no_argument : required_argument, NULL,
                                    FIRST_WORD + i};
     }

@@ -109,7 +109,7 @@ static void captions_choose(struct comparison *comparison, const json_t *const p
     for (int side = 0; side < 2; side++) {
         run_label(pair[side], chosen, NULL, comparison->captions[side]);
     }
-    json_decref(chosen);
+    comparison->differences = chosen;
 }
 
 /* In charts and saved files, a comparison is a sweep with the file as one more axis. */
@@ -138,6 +138,7 @@ static bool comparison_write(const struct results sides[2], const json_t *const 
     }
     const bool is_written = output_finish(&both);
     results_close(&both);
+    json_decref(comparison.differences);
     json_decref(axes);
     json_decref(merged);
     return is_written;

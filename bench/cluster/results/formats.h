@@ -29,6 +29,9 @@ void timeline_write(FILE *out, const json_t *run);
 void curves_write_scaling(FILE *out, const struct results *results, const json_t *metric);
 void curves_write_distribution(FILE *out, const struct results *results, const char *name);
 
+/* tradeoff.c: an SVG chart of the first metric against the second. */
+void tradeoff_write(FILE *out, const struct results *results, const json_t *const metrics[2]);
+
 /* page.c: all of the above in one HTML file. */
 void page_write(FILE *out, const struct results *results);
 

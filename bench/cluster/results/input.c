@@ -30,15 +30,12 @@ static const struct field row_fields[] = {
 static const struct field phase_fields[] = {
     {"cpu_limited_s", JSON_REAL, NULL}, {"suspended_s", JSON_REAL, NULL}, {0}};
 static const struct field sample_fields[] = {{"at_s", JSON_REAL, NULL}, {0}};
-static const struct field run_fields[] = {{"rows", JSON_ARRAY, row_fields},
-                                          {"phases", JSON_ARRAY, phase_fields},
-                                          {"timeline", JSON_ARRAY, sample_fields},
-                                          {"parameters", JSON_OBJECT, NULL},
-                                          {"options", JSON_OBJECT, NULL},
-                                          {"settings", JSON_OBJECT, NULL},
-                                          {"scenario", JSON_OBJECT, NULL},
-                                          {"failed", JSON_TRUE, NULL},
-                                          {0}};
+static const struct field run_fields[] = {
+    {"rows", JSON_ARRAY, row_fields},        {"phases", JSON_ARRAY, phase_fields},
+    {"timeline", JSON_ARRAY, sample_fields}, {"parameters", JSON_OBJECT, NULL},
+    {"options", JSON_OBJECT, NULL},          {"settings", JSON_OBJECT, NULL},
+    {"scenario", JSON_OBJECT, NULL},         {"failed", JSON_TRUE, NULL},
+    {"measures_version", JSON_REAL, NULL},   {0}};
 
 static const char *type_name(json_type type) {
     static const char *const names[] = {
@@ -77,6 +74,10 @@ static bool run_upgrade(json_t *run, const char *place) {
     size_t i;
     json_array_foreach(rows, i, row) {
         json_put_text(row, "unit", json_text(row, "unit", "")); /* scripts drop empty strings */
+        if (json_number(run, "measures_version", 1) < 2 &&
+            strcmp(json_text(row, "name", ""), "scenario: update_bytes") == 0) {
+            json_put_text(row, "name", OLD_UPDATE_BYTES);
+        }
     }
     if (json_is_object(json_object_get(run, "parameters"))) {
         return true;

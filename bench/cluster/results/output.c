@@ -24,20 +24,21 @@ static void document_write(FILE *out, const struct results *results) {
     report_write_json(out, results->document);
 }
 
-/* The timeline of a single run, or else the scaling curve of the first selected metric. */
+/* One metric against another, the timeline of a single run, or else a scaling curve. */
 static void svg_write(FILE *out, const struct results *results) {
-    json_t *selected = results_selected(results);
-    const json_t *run = json_array_get(results->runs, 0);
-    if (json_array_size(results->runs) == 1 && timeline_exists(run)) {
+    const json_t *run = json_array_get(results->runs, 0), *metrics[2];
+    const size_t count = results_charted(results, metrics);
+    if (count == 2) {
+        tradeoff_write(out, results, metrics);
+    } else if (json_array_size(results->runs) == 1 && timeline_exists(run)) {
         timeline_write(out, run);
-    } else if (json_array_size(selected) > 0) {
-        curves_write_scaling(out, results, json_array_get(selected, 0));
+    } else if (count == 1) {
+        curves_write_scaling(out, results, metrics[0]);
     } else {
         chart_begin(out, 200, 40, "No results");
         chart_text(out, 100, 24, TEXT_CENTER, "No results");
         chart_end(out);
     }
-    json_decref(selected);
 }
 
 static void (*const writers[FORMATS])(FILE *out, const struct results *results) = {
@@ -181,8 +182,9 @@ static bool file_replace(const char *path, int format, const struct results *res
             (void)fchmod(fileno(out), status.st_mode & ACCESSPERMS);
         }
         const bool is_written = file_write(out, format, results) || cannot_write(path);
+        const bool is_continued = format == FORMAT_JSON && results_request.is_resuming;
         if (is_written && !files[format].is_replaced && exists && status.st_size > 0 &&
-            is_partial(results)) {
+            is_partial(results) && !is_continued) {
             backup_create(path, files[format].backup);
         }
         files[format].is_replaced |= is_written;
@@ -201,7 +203,9 @@ static bool files_save(const struct results *results, bool is_final) {
     bool is_saved = true;
     for (int format = 0; format < FORMATS; format++) {
         const char *path = results_request.paths[format];
-        if (path != NULL && (is_final || !is_stream(path))) {
+        /* A misspelled --metric must not replace a chart with an empty one. */
+        const bool is_empty = format == FORMAT_SVG && results_unmatched(results) != NULL;
+        if (path != NULL && !is_empty && (is_final || !is_stream(path))) {
             is_saved &= file_replace(path, format, results);
         }
     }
@@ -213,12 +217,10 @@ bool output_save(const struct results *results) {
 }
 
 static bool metric_check(const struct results *results) {
-    json_t *selected = results_selected(results);
-    const bool is_found = results_request.metric == NULL || json_array_size(selected) > 0;
-    json_decref(selected);
-    return is_found ||
+    const char *unmatched = results_unmatched(results);
+    return unmatched == NULL ||
            request_error("--metric: no result has '%s' in its name or label; --all lists them",
-                         results_request.metric);
+                         unmatched);
 }
 
 bool output_finish(const struct results *results) {

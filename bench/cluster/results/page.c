@@ -2,6 +2,7 @@
  * formats.h. */
 #include "tools/sim/report/chart.h"
 #include "bench/cluster/results/formats.h"
+#include "bench/cluster/results/phrases.h"
 #include "bench/cluster/results/selection.h"
 #include "bench/common/quantity.h"
 #include <string.h>
@@ -124,7 +125,7 @@ static void timelines_write(FILE *out, const struct results *results) {
         }
         fputs(is_first ? "<h2>Timelines</h2>\n" : "", out);
         snprintf(summary, sizeof(summary), "Run %zu: %s%s", i + 1,
-                 results_legend(results, run, NULL, label),
+                 phrase_legend(results, run, NULL, label),
                  json_flag(run, "failed") ? " (failed)" : "");
         details_begin(out, summary, is_first);
         timeline_write(out, run);
@@ -146,7 +147,8 @@ static void cell_write(FILE *out, struct summary summary) {
 
 /* The first two cells of a row. */
 static void metric_cells_write(FILE *out, const json_t *metric, size_t rows) {
-    const char *name = json_text(metric, "name", ""), *title = metric_title(metric);
+    char label[ROW_LABEL_BYTES];
+    const char *name = json_text(metric, "name", ""), *title = metric_title(metric, label);
     fprintf(out, "<td rowspan='%zu'>", rows);
     markup_escape(out, title);
     element(out, "small", strcmp(name, title) != 0 ? name : "");
@@ -232,8 +234,14 @@ static void values_write(FILE *out, const struct results *results, const json_t 
 
 void page_write(FILE *out, const struct results *results) {
     json_t *selected = results_selected(results);
+    const json_t *charted[2];
     fputs(head, out);
     overview_write(out, results);
+    if (results_charted(results, charted) == 2) {
+        fputs("<h2>Trade-off</h2>\n<div class='charts'>\n", out);
+        tradeoff_write(out, results, charted);
+        fputs("</div>\n", out);
+    }
     if (json_object_size(results->points) > 1) {
         element(out, "h2", "Scaling");
         scaling_write(out, results, selected);

@@ -44,6 +44,7 @@ json_t *record_create(const struct henge_config *config, const char *clock) {
         json_put(parameters, "ranks", json_sprintf("%u", cluster.ranks));
     }
     json_put_text(run, "version", henge_version_text());
+    json_put_u64(run, "measures_version", MEASURES_VERSION);
     if (sched_getaffinity(0, sizeof(allowed), &allowed) == 0) {
         json_put_u64(run, "cpus_allowed", (uint64_t)CPU_COUNT(&allowed));
     }
@@ -57,6 +58,17 @@ json_t *record_create(const struct henge_config *config, const char *clock) {
     json_put(run, "parameters", parameters);
     json_put(run, "settings", settings_json(config));
     return run;
+}
+
+void record_dry_run(const struct henge_config *config, const char *clock, uint64_t seed,
+                    double expected_kib) {
+    if (results_request.is_json) {
+        json_t *run = record_create(config, clock);
+        json_put_u64(run, "seed", seed);
+        json_put_u64(run, "expected_kib", (uint64_t)expected_kib);
+        report_write_json(stdout, run);
+        json_decref(run);
+    }
 }
 
 static void phases_add(json_t *run) {

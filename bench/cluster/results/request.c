@@ -34,6 +34,14 @@ void request_add_sweep(const char *text) {
     append(&results_request.sweeps, text);
 }
 
+void request_add_metric(const char *text) {
+    if (strcmp(text, "all") == 0) {
+        results_request.shows_all = true;
+    } else {
+        append(&results_request.metrics, text);
+    }
+}
+
 static bool is_preset(const json_t *argument) {
     static const char prefix[] = "--set=preset=";
     return strncmp(json_string_value(argument), prefix, strlen(prefix)) == 0;
@@ -107,6 +115,15 @@ json_t *request_parameters(void) {
     return parameters;
 }
 
+bool request_is_setting(const char *name) {
+    const char *closest = henge_config_suggest(name, NULL);
+    return closest != NULL && strcmp(closest, name) == 0;
+}
+
+bool request_is_summary(void) {
+    return results_request.metrics == NULL && !results_request.shows_all;
+}
+
 bool request_is_sweep(void) {
     return results_request.sweeps != NULL || results_request.repeat > 0;
 }
@@ -117,6 +134,16 @@ bool request_starts_nodes(void) {
 
 bool request_check(void) {
     const struct results_request *request = &results_request;
+    if (request->paths[FORMAT_SVG] != NULL && json_array_size(request->metrics) > 2) {
+        return request_error(
+            "--svg draws one --metric, or one against another; use --html for more");
+    }
+    if ((request->is_resuming || request->jobs > 0) && !request_is_sweep()) {
+        return request_error("--resume and --jobs need --sweep or --repeat");
+    }
+    if (request->is_resuming && request->paths[FORMAT_JSON] == NULL) {
+        return request_error("--resume needs --output, with the file of the interrupted sweep");
+    }
     if (!request->is_reading && !request->is_comparing) {
         return request->files_count == 0 ||
                request_error("'%s' is not an option; see --help", request->files[0]);

@@ -10,10 +10,10 @@ enum format { FORMAT_JSON, FORMAT_CSV, FORMAT_HTML, FORMAT_SVG, FORMATS };
 
 extern struct results_request {
     const char *paths[FORMATS]; /* NULL: not wanted */
-    const char *metric;         /* NULL: the headline results */
-    bool is_json, is_dry_run, is_simulated, is_reading, is_comparing;
-    uint32_t repeat; /* 0: not given */
-    char **files;    /* to read or compare */
+    json_t *metrics;            /* the text of each --metric */
+    bool shows_all, is_json, is_dry_run, is_simulated, is_reading, is_comparing, is_resuming;
+    uint32_t repeat, jobs; /* 0: not given */
+    char **files;          /* to read or compare */
     int files_count;
     json_t *sweeps;    /* each "NAME=A,B,C" */
     json_t *arguments; /* those that describe a run, each "--NAME" or "--NAME=VALUE" */
@@ -21,6 +21,7 @@ extern struct results_request {
 } results_request;
 
 void request_add_sweep(const char *text);
+void request_add_metric(const char *text);
 /* `value` is NULL for an option that takes none. */
 void request_add_argument(const char *name, const char *value);
 /* The last value given for an option, or NULL. */
@@ -28,6 +29,10 @@ const char *request_argument(const char *name);
 /* A new object with the options, settings and variables that were given, without secrets. */
 json_t *request_parameters(void);
 
+/* Whether the name is that of a node's setting. */
+bool request_is_setting(const char *name);
+/* Whether reports show only the main results. */
+bool request_is_summary(void);
 bool request_is_sweep(void);
 /* Whether this process starts nodes, rather than running other processes or reading files. */
 bool request_starts_nodes(void);

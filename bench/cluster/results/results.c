@@ -3,7 +3,6 @@
 #include "base/hash.h"
 #include "base/plain_text.h"
 #include "bench/cluster/results/drawn.h"
-#include "bench/cluster/results/request.h"
 #include "bench/common/report.h"
 #include <math.h>
 #include <string.h>
@@ -108,25 +107,6 @@ const char *run_label(const json_t *run, json_t *axes, const char *except,
     return label;
 }
 
-const char *results_legend(const struct results *results, const json_t *run, const char *except,
-                           char label[LABEL_BYTES]) {
-    if (results->comparison == NULL) {
-        return run_label(run, results->axes, except, label);
-    }
-    const bool is_second = strcmp(run_parameter(run, "file"), results_request.files[0]) != 0;
-    json_t *axes = json_copy(results->axes);
-    json_object_del(axes, "file");
-    const char *others = run_label(run, axes, except, label);
-    json_t *whole = json_sprintf("%s%s%s", results->comparison->captions[is_second],
-                                 others[0] != '\0' ? ", " : "", others);
-    if (whole != NULL) { /* NULL if a file's name is not UTF-8 */
-        plain_text_copy_line(label, LABEL_BYTES, json_string_value(whole));
-    }
-    json_decref(whole);
-    json_decref(axes);
-    return label;
-}
-
 /* What a reader must know about the run's times, or NULL if they are real. */
 static const char *run_clock_note(const json_t *run) {
     const char *clock = json_text(run, "clock", "real");
@@ -201,7 +181,7 @@ static bool has_rows(const json_t *run) {
     return json_array_size(json_object_get(run, "rows")) > 0;
 }
 
-static bool parameter_varies(const json_t *runs, const char *name) {
+bool runs_differ_in(const json_t *runs, const char *name) {
     const char *first = NULL;
     json_t *run;
     size_t i;
@@ -284,7 +264,7 @@ static json_t *axes_of(const json_t *runs) {
     json_object_del(candidates, "seed");     /* another seed is a repetition */
     json_object_del(candidates, "simulate"); /* the clock says so */
     json_object_foreach(candidates, name, unused) {
-        if (parameter_varies(runs, name)) {
+        if (runs_differ_in(runs, name)) {
             json_put_bool(axes, name, true);
         }
     }
@@ -292,7 +272,7 @@ static json_t *axes_of(const json_t *runs) {
     /* Many conditions merely follow another axis, as members_max follows the size. */
     json_t *conditions = runs_conditions(runs), *given = json_copy(axes);
     json_object_foreach(conditions, name, unused) {
-        if (parameter_varies(runs, name) && parameter_splits(runs, given, name)) {
+        if (runs_differ_in(runs, name) && parameter_splits(runs, given, name)) {
             json_put_bool(axes, name, true);
         }
     }
@@ -368,6 +348,13 @@ static void add_run_notes(struct results *results, const json_t *run, size_t num
     }
     if (run_clock_note(run) != NULL) {
         add_note(results, json_string(run_clock_note(run)));
+    }
+    if (json_find_named(json_object_get(run, "rows"), OLD_UPDATE_BYTES) != NULL) {
+        add_note(results,
+                 json_string(
+                     "Earlier releases counted unrelated gossip as traffic per update. --all "
+                     "shows their result as \"all gossip per update\"; repeat those runs for the "
+                     "corrected one."));
     }
     if (json_is_false(json_object_get(run, "optimised"))) {
         add_note(results, json_string("The benchmark was built without optimization."));
@@ -483,6 +470,15 @@ void results_close(struct results *results) {
     json_decref(results->points);
     json_decref(results->metrics);
     json_decref(results->notes);
+}
+
+json_t *results_counted_runs(const struct results *results) {
+    json_t *all = json_array(), *runs;
+    const char *label;
+    json_object_foreach(results->points, label, runs) {
+        json_array_extend(all, runs);
+    }
+    return all;
 }
 
 /* Metrics. */

@@ -15,6 +15,12 @@ enum { LABEL_BYTES = 1024, NUMBER_BYTES = 32 };
 /* Qualifies a scenario variable whose name also means something else, such as "var.loss". */
 #define VARIABLE_PREFIX "var."
 
+/* Recorded with each run, and raised when a result keeps its name but is measured differently. */
+enum { MEASURES_VERSION = 2 };
+/* Before version 2, the traffic per update included all other gossip. input.c gives that row this
+ * name, so that it is never taken for the corrected one. */
+#define OLD_UPDATE_BYTES "scenario: update_bytes_with_other_gossip"
+
 struct results {
     json_t *document; /* a run, or an object with "runs" */
     json_t *runs;
@@ -27,16 +33,21 @@ struct results {
 
 struct comparison {
     const struct results *sides;   /* the two files, opened with the same axes */
-    char captions[2][LABEL_BYTES]; /* what tells them apart, such as "probe.period_ms=500" */
+    json_t *differences;           /* an object whose keys name what tells them apart */
+    char captions[2][LABEL_BYTES]; /* their values, such as "probe.period_ms=500" */
 };
 
 /* Borrows both arguments, and calls drawn_mark on the runs. If `axes` is NULL, they are derived
  * from the runs. */
 struct results results_open(json_t *document, json_t *axes);
 void results_close(struct results *results);
+/* A new array of the runs of all points. */
+json_t *results_counted_runs(const struct results *results);
 
 /* A new reference to an array of the document's runs. */
 json_t *runs_of(json_t *document);
+/* Whether the runs that have results differ in a parameter. */
+bool runs_differ_in(const json_t *runs, const char *name);
 /* A new object with the keys that any run has in its object `field`. */
 json_t *runs_keys(const json_t *runs, const char *field);
 /* A new object whose keys name what can affect the runs without being on the command line. */
@@ -54,9 +65,6 @@ void variable_put(json_t *object, const char *name, json_t *value);
 const char *run_parameter(const json_t *run, const char *name);
 /* Writes "nodes=100, FOR=3", omitting the axis `except`, which may be NULL. Returns `label`. */
 const char *run_label(const json_t *run, json_t *axes, const char *except, char label[LABEL_BYTES]);
-/* The same for a chart's legend, in which a comparison has a caption instead of each file. */
-const char *results_legend(const struct results *results, const json_t *run, const char *except,
-                           char label[LABEL_BYTES]);
 /* Writes "bootstrap (2.0 s), kill (0.5 s)", or "" if the CPUs limited none of the phases
  * that mostly lie after `from_s`. */
 const char *run_limited_phases(const json_t *run, double from_s, char text[LABEL_BYTES]);

@@ -39,6 +39,7 @@ static const struct line report_lines[] = {
     {"Undetected crashes, summed over nodes", "scenario: undetected", .omits_zero = true},
     {"Update reaches a node", "scenario: dissemination_ms.median",
      .details = {{"slowest", "scenario: dissemination_ms.max"}}},
+    {"Traffic per update", .row = "scenario: update_bytes"},
     {"Undelivered updates, summed over nodes", "scenario: undelivered", .omits_zero = true},
     {"Reachable members flagged as down", .row = "scenario: impact.reachable.flagged",
      .details = {{"within the majority:", "scenario: impact.majority.flagged"}}},
@@ -123,7 +124,7 @@ static json_t *cells_of(const json_t *run, const struct line *line, const json_t
             remark_add(remarks, detail->words, value_text(other, text));
         }
     }
-    if (results_request.metric != NULL && row_is_cpu_limited(row)) {
+    if (!request_is_summary() && row_is_cpu_limited(row)) {
         remark_add(remarks, "CPU-limited", "");
     }
     if (json_flag(row, "suspended")) {
@@ -225,7 +226,7 @@ static void setup_write(FILE *out, const json_t *run) {
 
 void run_report_write(FILE *out, const struct results *results) {
     const json_t *run = json_array_get(results->runs, 0);
-    const bool is_default = results_request.metric == NULL;
+    const bool is_default = request_is_summary();
     json_t *lines = is_default ? main_results(run) : selected_results(results, run);
     if (json_array_size(lines) > 0) {
         setup_write(out, run);

@@ -8,19 +8,26 @@
 /* Equal shares can differ by rounding, because they are sums over different numbers of nodes. */
 #define RELATIVE_TOLERANCE 1e-9
 
+/* The noise that is assumed, relative to the largest median: at least, and without repetitions. */
+#define NOISE_MIN 0.01
+#define NOISE_UNKNOWN 0.2
+
 /* The main results, by importance. */
 static const struct {
     const char *row, *title;
     enum { ALWAYS, IF_IT_DIFFERS } shown;
 } headlines[] = {
-    {"crash: all have it DEAD", "Crash: declared by all nodes", ALWAYS},
-    {"crash: first has it DEAD", "Crash: declared by the first node", ALWAYS},
-    {"crash: first suspects it", "Crash: suspected by the first node", ALWAYS},
+    {"crash: all have it DEAD", "Crash detection time, all nodes", ALWAYS},
+    {"crash: first has it DEAD", "Crash detection time, first node", ALWAYS},
+    {"crash: first suspects it", "Time until a crash is first suspected", ALWAYS},
+    {"scenario: dissemination_ms.p99", "Update latency, 99th percentile", ALWAYS},
+    {"scenario: dissemination_ms.median", "Update latency, median", IF_IT_DIFFERS},
+    {"scenario: update_bytes", "Traffic per update, all nodes", ALWAYS},
     {"scenario: requests.failed", "Share of requests that failed", ALWAYS},
-    {"scenario: detect_all_ms.median", "Crash: declared by all nodes", ALWAYS},
-    {"scenario: flag_all_ms.median", "Crash flagged by all nodes", ALWAYS},
+    {"scenario: detect_all_ms.median", "Crash detection time, all nodes", ALWAYS},
+    {"scenario: flag_all_ms.median", "Time until all routes skip a crash", ALWAYS},
     {"scenario: undetected", "Undetected crashes, summed over nodes", ALWAYS},
-    {"scenario: false_positives", "False positives", ALWAYS},
+    {"scenario: false_positives", "False deaths", ALWAYS},
     {"scenario: impact.majority.flagged", "Unaffected members flagged as down", ALWAYS},
     {"scenario: impact.majority.dead", "Unaffected members declared dead", ALWAYS},
     {"scenario: impact.settled_ms", "Time until the rings settle", ALWAYS},
@@ -31,24 +38,23 @@ static const struct {
     {"scenario: copies.moved", "Copies moved, relative to all keys", IF_IT_DIFFERS},
     {"scenario: impact.reachable.rings_per_node", "Ring changes on one node", IF_IT_DIFFERS},
     {"scenario: impact.wrong_rings", "Nodes with a wrong ring at the end", IF_IT_DIFFERS},
-    {"scenario: outage_ms.median", "Outage detected by a node", IF_IT_DIFFERS},
-    {"scenario: dissemination_ms.median", "Update propagation, median", IF_IT_DIFFERS},
+    {"scenario: outage_ms.median", "Outage detection time, median", IF_IT_DIFFERS},
     {"scenario: undelivered", "Undelivered updates, summed over nodes", IF_IT_DIFFERS},
-    {"scenario: bytes_per_node_s.mean", "Traffic per node per second", IF_IT_DIFFERS},
+    {"scenario: bytes_per_node_s.mean", "Traffic per node", IF_IT_DIFFERS},
     {"crash: others declared DEAD", "False deaths during a crash", IF_IT_DIFFERS},
     {"idle: verdicts", "False deaths while idle", IF_IT_DIFFERS},
     {"flood: deaths", "Deaths caused by false hints", IF_IT_DIFFERS},
     {"bootstrap: false deaths", "False deaths while the cluster forms", IF_IT_DIFFERS},
-    {"hint: all flag it down", "Hinted crash flagged by all nodes", ALWAYS},
-    {"update: p99", "Update propagation, 99th percentile", ALWAYS},
-    {"join: all have it", "Join propagation", ALWAYS},
-    {"restart of all: all agree", "Rolling restart", ALWAYS},
+    {"hint: all flag it down", "Time until all routes skip a hinted crash", ALWAYS},
+    {"update: p99", "Update latency, 99th percentile", ALWAYS},
+    {"join: all have it", "Time until a join reaches all nodes", ALWAYS},
+    {"restart of all: all agree", "Duration of a rolling restart", ALWAYS},
     {"kill of a tenth: all agree", "Convergence after a tenth crashes", ALWAYS},
     {"churn: share that agreed, mean", "Nodes in sync during churn", ALWAYS},
     {"flood about all: traffic to idle", "Traffic under false hints, relative to idle", ALWAYS},
     {"single node: resident", "Memory of a standalone node", ALWAYS},
-    {"idle: CPU per node and second", "Idle CPU per node per second", ALWAYS},
-    {"idle: bytes sent per node, second", "Idle traffic per node per second", ALWAYS},
+    {"idle: CPU per node and second", "Idle CPU per node", ALWAYS},
+    {"idle: bytes sent per node, second", "Idle traffic per node", ALWAYS},
     {"bootstrap: all see all", "Time to form the cluster", ALWAYS},
     {"memory per node, resident", "Memory per node", ALWAYS},
 };
@@ -71,32 +77,92 @@ bool metric_differs(const struct results *results, const json_t *metric) {
     return false;
 }
 
-static json_t *selected_by_label(const struct results *results, const char *wanted) {
-    json_t *selected = json_array(), *metric;
+/* Whether the medians span more than twice the widest range of one point's runs. Two ranges that
+ * merely do not overlap would be no evidence, because among many points some do so by chance. */
+static bool metric_stands_out(const struct results *results, const json_t *metric) {
+    double least = INFINITY, most = -INFINITY, widest = 0;
+    bool is_repeated = false;
+    const char *label;
+    json_t *runs;
+    json_object_foreach(results->points, label, runs) {
+        const struct summary own = summary_of(runs, metric);
+        if (own.count > 0) {
+            least = fmin(least, own.median);
+            most = fmax(most, own.median);
+            widest = fmax(widest, own.most - own.least);
+            is_repeated |= own.count > 1;
+        }
+    }
+    const double assumed = fabs(most) * (is_repeated ? NOISE_MIN : NOISE_UNKNOWN);
+    return most - least > 2 * fmax(widest, assumed);
+}
+
+/* Takes ownership of the array, and returns a new one. */
+static json_t *ordered_by_effect(const struct results *results, json_t *metrics) {
+    json_t *ordered = json_array(), *noisy = json_array(), *constant = json_array(), *metric;
+    size_t i;
+    json_array_foreach(metrics, i, metric) {
+        json_array_append(!metric_differs(results, metric)     ? constant
+                          : metric_stands_out(results, metric) ? ordered
+                                                               : noisy,
+                          metric);
+    }
+    json_array_extend(ordered, noisy);
+    json_array_extend(ordered, constant);
+    json_decref(noisy);
+    json_decref(constant);
+    json_decref(metrics);
+    return ordered;
+}
+
+/* HEADLINES for any other result. */
+static size_t headline_of(const json_t *metric) {
+    size_t i = 0;
+    while (i < HEADLINES && strcmp(json_text(metric, "name", ""), headlines[i].row) != 0) {
+        i++;
+    }
+    return i;
+}
+
+const char *metric_title(const json_t *metric, char text[ROW_LABEL_BYTES]) {
+    const size_t headline = headline_of(metric);
+    return headline < HEADLINES ? headlines[headline].title : wording_label(metric, text);
+}
+
+/* Names come first, so that rewording a label cannot change what a script selects. */
+static json_t *selected_by_text(const struct results *results, const char *wanted) {
+    json_t *by_name = json_array(), *by_label = json_array(), *metric;
     char label[ROW_LABEL_BYTES];
     size_t i;
     json_array_foreach(results->metrics, i, metric) {
-        if (strcasestr(wording_label(metric, label), wanted) != NULL) {
-            json_array_append(selected, metric);
+        if (strstr(json_text(metric, "name", ""), wanted) != NULL) {
+            json_array_append(by_name, metric);
+        } else if (strcasestr(wording_label(metric, label), wanted) != NULL ||
+                   strcasestr(metric_title(metric, label), wanted) != NULL) {
+            json_array_append(by_label, metric);
         }
     }
-    return selected;
+    if (json_array_size(by_name) == 0) {
+        json_array_extend(by_name, by_label);
+    }
+    json_decref(by_label);
+    return ordered_by_effect(results, by_name);
 }
 
-static json_t *selected_by_request(const struct results *results, const char *wanted) {
-    json_t *selected = json_array(), *metric;
+/* Appends those that `selected` lacks, and takes ownership of `more`. */
+static void selected_add(json_t *selected, json_t *more) {
+    json_t *metric;
     size_t i;
-    json_array_foreach(results->metrics, i, metric) {
-        if (strcmp(wanted, "all") == 0 || strstr(json_text(metric, "name", ""), wanted) != NULL) {
+    json_array_foreach(more, i, metric) {
+        size_t at = 0;
+        while (at < json_array_size(selected) && json_array_get(selected, at) != metric) {
+            at++;
+        }
+        if (at == json_array_size(selected)) {
             json_array_append(selected, metric);
         }
     }
-    if (json_array_size(selected) > 0) {
-        return selected;
-    }
-    /* Names come first, so that rewording a label cannot change what a script selects. */
-    json_decref(selected);
-    return selected_by_label(results, wanted);
+    json_decref(more);
 }
 
 static json_t *selected_headlines(const struct results *results) {
@@ -114,26 +180,67 @@ static json_t *selected_headlines(const struct results *results) {
 }
 
 json_t *results_selected(const struct results *results) {
-    const char *wanted = results_request.metric;
-    json_t *selected =
-        wanted != NULL ? selected_by_request(results, wanted) : selected_headlines(results);
-    json_t *ordered = json_array(), *constant = json_array(), *metric;
-    size_t i;
-    json_array_foreach(selected, i, metric) {
-        json_array_append(metric_differs(results, metric) ? ordered : constant, metric);
+    if (request_is_summary()) {
+        return ordered_by_effect(results, selected_headlines(results));
     }
-    json_array_extend(ordered, constant);
-    json_decref(constant);
-    json_decref(selected);
-    return ordered;
+    json_t *selected = json_array(), *text;
+    size_t i;
+    json_array_foreach(results_request.metrics, i, text) {
+        selected_add(selected, selected_by_text(results, json_string_value(text)));
+    }
+    if (results_request.shows_all) {
+        selected_add(selected, ordered_by_effect(results, json_copy(results->metrics)));
+    }
+    return selected;
 }
 
-const char *metric_title(const json_t *metric) {
-    const char *name = json_text(metric, "name", "");
-    for (size_t i = 0; i < HEADLINES; i++) {
-        if (strcmp(name, headlines[i].row) == 0) {
-            return headlines[i].title;
+/* Of the metrics that the text selects, the one that it names in full, or else the most important
+ * one. */
+static const json_t *metric_meant(const struct results *results, const char *wanted,
+                                  const json_t *except) {
+    json_t *selected = selected_by_text(results, wanted), *metric;
+    const json_t *best = NULL;
+    char label[ROW_LABEL_BYTES];
+    size_t best_rank = SIZE_MAX, i;
+    json_array_foreach(selected, i, metric) {
+        const bool is_exact = strcmp(json_text(metric, "name", ""), wanted) == 0 ||
+                              strcasecmp(wording_label(metric, label), wanted) == 0 ||
+                              strcasecmp(metric_title(metric, label), wanted) == 0;
+        const size_t rank = is_exact ? 0 : 1 + headline_of(metric);
+        if (metric != except && rank < best_rank) {
+            best = metric;
+            best_rank = rank;
         }
     }
-    return name;
+    json_decref(selected);
+    return best;
+}
+
+const char *results_unmatched(const struct results *results) {
+    json_t *text;
+    size_t i;
+    json_array_foreach(results_request.metrics, i, text) {
+        if (metric_meant(results, json_string_value(text), NULL) == NULL) {
+            return json_string_value(text);
+        }
+    }
+    return NULL;
+}
+
+size_t results_charted(const struct results *results, const json_t *metrics_out[2]) {
+    const json_t *texts = results_request.metrics;
+    metrics_out[1] = NULL;
+    if (texts != NULL) {
+        metrics_out[0] = metric_meant(results, json_string_value(json_array_get(texts, 0)), NULL);
+    } else {
+        json_t *main_results = ordered_by_effect(results, selected_headlines(results));
+        json_array_extend(main_results, results_request.shows_all ? results->metrics : NULL);
+        metrics_out[0] = json_array_get(main_results, 0);
+        json_decref(main_results);
+    }
+    if (metrics_out[0] != NULL && json_array_size(texts) == 2) {
+        metrics_out[1] =
+            metric_meant(results, json_string_value(json_array_get(texts, 1)), metrics_out[0]);
+    }
+    return (size_t)(metrics_out[0] != NULL) + (metrics_out[1] != NULL);
 }

@@ -1,215 +1,200 @@
-/* bench/cluster/results/sweep.c - runs every combination of the swept values. See commands.h.
+/* bench/cluster/results/sweep.c - executes the runs of sweep_plan.h. See commands.h.
  *
  * Each run is a new process, so it inherits no heap or sockets, and its crash loses nothing else.
- * All combinations run once before any is repeated. A temporary disturbance of the machine then
- * shows as spread rather than as a trend, and an interrupted sweep still has whole curves. */
+ * Runs start in the order of their indexes, so all combinations run once before any is repeated.
+ * A temporary disturbance of the machine then shows as spread rather than as a trend, and an
+ * interrupted sweep still has whole curves.
+ *
+ * A run on real nodes has the machine to itself. Simulations are deterministic, so they share it.
+ * They finish in any order, but the files list them by index. */
 #include "base/clock.h"
+#include "base/min_max.h"
+#include "bench/cluster/cluster.h"
 #include "bench/cluster/results/child.h"
 #include "bench/cluster/results/commands.h"
 #include "bench/cluster/results/output.h"
 #include "bench/cluster/results/request.h"
-#include "henge/config.h"
+#include "bench/cluster/results/resume.h"
 #include <math.h>
+#include <sched.h>
 #include <string.h>
 
-static const char self[] = "/proc/self/exe";
-
-static bool is_setting(const char *name) {
-    const char *closest = henge_config_suggest(name, NULL);
-    return closest != NULL && strcmp(closest, name) == 0;
-}
-
-/* Appends the argument that gives `name` this value. */
-static bool argument_add(json_t *arguments, const char *name, const char *value) {
-    const json_t *option = json_object_get(results_request.options, name);
-    json_t *argument;
-    if (json_is_true(option)) {
-        return request_error("--sweep %s cannot be combined with --%s", name, name);
-    }
-    if (json_is_false(option)) {
-        if (strcmp(value, "yes") != 0) {
-            return strcmp(value, "no") == 0 || request_error("--sweep %s: use no and yes", name);
-        }
-        argument = json_sprintf("--%s", name);
-    } else if (option != NULL) {
-        argument = json_sprintf("--%s=%s", name, value);
-    } else {
-        argument = json_sprintf("--%s=%s=%s", is_setting(name) ? "set" : "var", name, value);
-    }
-    return json_array_append_new(arguments, argument) == 0;
-}
-
-/* Adds "NAME=A,B,C" to the axes, as NAME -> [A, B, C]. */
-static bool axis_parse(json_t *axes, const char *text) {
-    const size_t name_length = strcspn(text, "=");
-    char name[LABEL_BYTES];
-    snprintf(name, sizeof(name), "%.*s", (int)name_length, text);
-    if (json_object_get(axes, name) != NULL) {
-        return request_error("--sweep: %s is given twice", name);
-    }
-    json_t *values = json_array();
-    bool is_valid =
-        json_object_set_new(axes, name, values) == 0 && name_length > 0 && text[name_length] == '=';
-    for (const char *at = text + name_length; is_valid && *at != '\0';) {
-        const size_t length = strcspn(++at, ",");
-        is_valid = length > 0 && json_array_append_new(values, json_stringn(at, length)) == 0;
-        at += length;
-    }
-    return is_valid || request_error("--sweep: '%s' does not have the form NAME=A,B,C", text);
-}
-
-struct sweep {
-    json_t *axes;
-    size_t points, runs;
-    bool has_scenario;
-    json_t *finished; /* the runs so far */
+struct slot {
+    json_t *run; /* NULL until it has finished */
+    bool is_resumed, is_running;
 };
 
-static bool sweep_parse(struct sweep *sweep) {
-    const char *name;
-    json_t *text, *values;
-    size_t i;
-    json_array_foreach(results_request.sweeps, i, text) {
-        if (!axis_parse(sweep->axes, json_string_value(text))) {
-            return false;
+struct sweep {
+    struct sweep_plan plan;
+    struct slot slots[RUNS_MAX];
+    size_t jobs;
+    double free_kib;            /* before the first run */
+    size_t next;                /* the first index that has been neither started nor skipped */
+    size_t to_finish, finished; /* by this process */
+    uint64_t begin_ns;
+};
+
+static bool has_results(const json_t *run) {
+    return json_array_size(json_object_get(run, "rows")) > 0;
+}
+
+/* A run that has failed with results is a finding. One without, such as after a kill, is not. */
+static bool is_due(const struct slot *slot) {
+    return !has_results(slot->run);
+}
+
+/* Saving. */
+
+/* A fast combination can finish its second run before a slow one its first. That repetition is held
+ * back, so that the files cover every combination before they repeat any. */
+static json_t *document_create(const struct sweep *sweep) {
+    json_t *runs = json_array();
+    bool is_covered = true;
+    for (size_t index = 0; index < sweep->plan.runs; index++) {
+        const struct slot *slot = &sweep->slots[index];
+        if (index < sweep->plan.points) {
+            is_covered &= slot->run != NULL;
+        }
+        if (slot->run != NULL && (index < sweep->plan.points || is_covered || slot->is_resumed)) {
+            json_array_append(runs, slot->run);
         }
     }
-    sweep->has_scenario =
-        request_argument("scenario") != NULL || json_object_get(sweep->axes, "scenario") != NULL;
-    sweep->points = 1;
-    sweep->runs = results_request.repeat > 0 ? results_request.repeat : 1;
-    json_object_foreach(sweep->axes, name, values) {
-        if (json_object_get(results_request.options, name) == NULL && !is_setting(name) &&
-            !sweep->has_scenario) {
-            const char *closest = henge_config_suggest(name, NULL);
-            return request_error(
-                "--sweep: %s is not an option, a setting or a scenario variable; try %s", name,
-                closest != NULL ? closest : "--help");
+    return json_pack("{sssisoso}", "bench", "cluster", "planned", (int)sweep->plan.runs,
+                     RESUME_COMBINATIONS, resume_combinations(&sweep->plan), "runs", runs);
+}
+
+static void interim_save(const struct sweep *sweep) {
+    json_t *document = document_create(sweep);
+    if (json_array_size(json_object_get(document, "runs")) > 0) {
+        struct results results = results_open(document, NULL);
+        (void)output_save(&results); /* the next save may succeed, and includes these runs */
+        results_close(&results);
+    }
+    json_decref(document);
+}
+
+/* Takes ownership of the output. */
+static void run_finish(struct sweep *sweep, struct child_exit child) {
+    struct slot *slot = &sweep->slots[child.tag];
+    slot->is_running = false;
+    if (child.code != 0 && child_interruption() != 0) {
+        json_decref(child.output);
+        return;
+    }
+    json_decref(slot->run);
+    slot->run =
+        child.output != NULL ? child.output : sweep_plan_placeholder(&sweep->plan, child.tag);
+    const bool has_failed = child.code != 0 || !has_results(slot->run);
+    json_put_bool(slot->run, "failed", has_failed);
+    json_put_u64(slot->run, "exit_code", (uint64_t)child.code);
+    json_put_u64(slot->run, RESUME_INDEX, child.tag);
+    sweep->finished++;
+    if (has_failed) {
+        request_error("run %zu failed with exit code %d", child.tag + 1, child.code);
+    }
+}
+
+/* Starting. */
+
+static size_t jobs_allowed(void) {
+    cpu_set_t allowed;
+    if (results_request.jobs > 0) {
+        return results_request.jobs;
+    }
+    const int cpus = sched_getaffinity(0, sizeof(allowed), &allowed) == 0 ? CPU_COUNT(&allowed) : 1;
+    return min_of((size_t)cpus, (size_t)CHILDREN_MAX);
+}
+
+/* Whether the run can start now. It always can if no other is running. */
+static bool run_fits(const struct sweep *sweep, size_t index) {
+    bool is_simulated = true;
+    double needed_kib = 0;
+    size_t count = 0;
+    for (size_t i = 0; i <= index; i++) {
+        const json_t *dry_run = json_array_get(sweep->plan.dry_runs, i % sweep->plan.points);
+        if (i == index || sweep->slots[i].is_running) {
+            is_simulated &= strcmp(json_text(dry_run, "clock", ""), "simulated") == 0;
+            needed_kib += json_fraction(dry_run, "expected_kib", 0);
+            count++;
         }
-        sweep->points *= json_array_size(values);
-        sweep->runs *= json_array_size(values);
-        if (sweep->runs > RUNS_MAX) {
-            return request_error(
-                "a sweep can have at most %d runs; split it, and merge the results with --read",
-                RUNS_MAX);
-        }
     }
-    return true;
+    return count == 1 || (is_simulated && count <= sweep->jobs && needed_kib <= sweep->free_kib);
 }
 
-/* A run without results, which has only its swept values. The last axis varies fastest. */
-static json_t *placeholder_create(const struct sweep *sweep, size_t index) {
-    json_t *parameters = json_object(), *values;
-    const char *name;
-    size_t combinations = 1; /* of the axes so far */
-    json_object_foreach(sweep->axes, name, values) {
-        combinations *= json_array_size(values);
-        json_object_set(
-            parameters, name,
-            json_array_get(values, index * combinations / sweep->points % json_array_size(values)));
-    }
-    return json_pack("{sos[]}", "parameters", parameters, "rows");
-}
-
-/* Repetitions count on from the point's first seed, which its scenario may have chosen. */
-static unsigned long long repetition_seed(const struct sweep *sweep, size_t index) {
-    const json_t *first = json_array_get(sweep->finished, index % sweep->points);
-    const char *given = request_argument("seed");
-    unsigned long long seed =
-        (unsigned long long)json_number(json_object_get(first, "scenario"), "seed", 0);
-    if (seed == 0) { /* that run failed without a report */
-        seed = strtoull(run_parameter(first, "seed"), NULL, 10);
-    }
-    if (seed == 0) {
-        seed = given != NULL ? strtoull(given, NULL, 10) : 1;
-    }
-    return (seed - 1 + index / sweep->points) % UINT32_MAX + 1;
-}
-
-/* Returns the exit code. Without `run_out`, the run is only checked. */
-static int run_execute(const struct sweep *sweep, size_t index, const json_t *placeholder,
-                       json_t **run_out) {
-    json_t *arguments = json_pack("[s]", run_out != NULL ? "--json" : "--dry-run"), *value;
-    const char *name;
-    bool is_valid = true;
-    json_array_extend(arguments, results_request.arguments);
-    if (sweep->has_scenario && index >= sweep->points) {
-        json_array_append_new(arguments,
-                              json_sprintf("--seed=%llu", repetition_seed(sweep, index)));
-    }
-    json_object_foreach(json_object_get(placeholder, "parameters"), name, value) {
-        is_valid = is_valid && argument_add(arguments, name, json_string_value(value));
-    }
-    const int code = is_valid ? child_run(self, arguments, run_out) : 2;
-    json_decref(arguments);
-    return code;
-}
-
-/* Finds a bad value or a size that does not fit now, rather than hours into the sweep. */
-static int sweep_check(const struct sweep *sweep) {
+static void progress_show(const struct sweep *sweep, size_t index) {
+    const struct sweep_plan *plan = &sweep->plan;
+    json_t *placeholder = sweep_plan_placeholder(plan, index);
     char label[LABEL_BYTES];
-    int code = 0;
-    for (size_t index = 0; code == 0 && index < sweep->points; index++) {
-        json_t *placeholder = placeholder_create(sweep, index);
-        code = run_execute(sweep, index, placeholder, NULL);
-        if (code != 0 && sweep->points > 1) {
-            request_error("nothing was run, because %s is not possible",
-                          run_label(placeholder, sweep->axes, NULL, label));
-        }
-        json_decref(placeholder);
-    }
-    return code;
-}
-
-static void progress_show(const struct sweep *sweep, size_t index, const json_t *placeholder,
-                          uint64_t begin_ns) {
-    char label[LABEL_BYTES];
-    fprintf(stderr, "Run %zu of %zu%s%s", index + 1, sweep->runs,
-            json_object_size(sweep->axes) > 0 ? ": " : "",
-            run_label(placeholder, sweep->axes, NULL, label));
+    fprintf(stderr, "Run %zu of %zu%s%s", index + 1, plan->runs,
+            json_object_size(plan->axes) > 0 ? ": " : "",
+            run_label(placeholder, plan->axes, NULL, label));
     /* Sizes differ too much in duration for an estimate before each has run once. */
-    if (index >= sweep->points) {
-        const double run_s = (double)(clock_monotonic_ns() - begin_ns) / NS_PER_S / (double)index;
-        fprintf(stderr, " (about %.0f min left)", ceil(run_s * (double)(sweep->runs - index) / 60));
+    if (sweep->finished >= plan->points) {
+        const double run_s =
+            (double)(clock_monotonic_ns() - sweep->begin_ns) / NS_PER_S / (double)sweep->finished;
+        fprintf(stderr, " (about %.0f min left)",
+                ceil(run_s * (double)(sweep->to_finish - sweep->finished) / 60));
     }
     fputc('\n', stderr);
+    json_decref(placeholder);
 }
 
-/* Appends the run to the document, and saves that. Returns false if the run failed. */
-static bool run_keep(json_t *document, json_t *run, int code) {
-    json_t *runs = json_object_get(document, "runs");
-    const bool has_failed = code != 0 || json_array_size(json_object_get(run, "rows")) == 0;
-    json_put_bool(run, "failed", has_failed);
-    json_put_u64(run, "exit_code", (uint64_t)code);
-    json_array_append(runs, run);
-    if (has_failed) {
-        request_error("run %zu failed with exit code %d", json_array_size(runs), code);
+static void run_start(struct sweep *sweep, size_t index) {
+    json_t *arguments = sweep_plan_arguments(&sweep->plan, index);
+    progress_show(sweep, index);
+    sweep->slots[index].is_running = true;
+    if (!child_start(arguments, index)) {
+        run_finish(sweep, (struct child_exit){.tag = index, .code = 1});
     }
-    struct results results = results_open(document, NULL);
-    (void)output_save(&results); /* the next save may succeed, and includes this run */
-    results_close(&results);
-    return !has_failed;
+    json_decref(arguments);
 }
 
-static int sweep_run(const struct sweep *sweep) {
-    json_t *document = json_pack("{sssisO}", "bench", "cluster", "planned", (int)sweep->runs,
-                                 "runs", sweep->finished);
-    const uint64_t begin_ns = clock_monotonic_ns();
-    bool is_good = true;
-    child_catch_signals();
-    for (size_t index = 0; index < sweep->runs && child_interruption() == 0; index++) {
-        json_t *placeholder = placeholder_create(sweep, index), *run = NULL;
-        progress_show(sweep, index, placeholder, begin_ns);
-        const int code = run_execute(sweep, index, placeholder, &run);
-        if (code == 0 || child_interruption() == 0) {
-            is_good &= run_keep(document, run != NULL ? run : placeholder, code);
+static void runs_start(struct sweep *sweep) {
+    for (; sweep->next < sweep->plan.runs && child_interruption() == 0; sweep->next++) {
+        if (!is_due(&sweep->slots[sweep->next])) {
+            continue;
         }
-        json_decref(run);
-        json_decref(placeholder);
+        if (!run_fits(sweep, sweep->next)) {
+            return;
+        }
+        run_start(sweep, sweep->next);
     }
+}
+
+/* The whole sweep. */
+
+static void runs_execute(struct sweep *sweep) {
+    struct child_exit child;
+    for (size_t index = 0; index < sweep->plan.runs; index++) {
+        sweep->to_finish += is_due(&sweep->slots[index]);
+    }
+    sweep->jobs = jobs_allowed();
+    sweep->free_kib = machine_free_kib();
+    sweep->begin_ns = clock_monotonic_ns();
+    child_catch_signals();
+    for (runs_start(sweep); child_collect(true, &child); runs_start(sweep)) {
+        const size_t finished = sweep->finished;
+        do {
+            run_finish(sweep, child);
+        } while (child_collect(false, &child));
+        if (sweep->finished > finished) {
+            interim_save(sweep);
+        }
+    }
+}
+
+/* Returns the exit code. */
+static int sweep_finish(const struct sweep *sweep) {
+    json_t *document = document_create(sweep), *runs = json_object_get(document, "runs"), *run;
+    const size_t count = json_array_size(runs);
+    size_t i;
     /* If no run has finished, earlier files of the same names are worth more than empty ones. */
-    if (json_array_size(sweep->finished) > 0) {
-        is_good &= output_summarize(document);
+    bool is_good = count > 0 && output_summarize(document);
+    if (is_good && count < sweep->plan.runs && results_request.paths[FORMAT_JSON] != NULL) {
+        request_error("to continue the sweep, run the same command with --resume");
+    }
+    json_array_foreach(runs, i, run) {
+        is_good &= !json_flag(run, "failed");
     }
     json_decref(document);
     if (child_interruption() != 0) {
@@ -218,13 +203,35 @@ static int sweep_run(const struct sweep *sweep) {
     return is_good ? 0 : 1;
 }
 
-int command_sweep(void) {
-    struct sweep sweep = {.axes = json_object(), .finished = json_array()};
-    int code = sweep_parse(&sweep) ? sweep_check(&sweep) : 2;
-    if (code == 0 && !results_request.is_dry_run) {
-        code = sweep_run(&sweep);
+static bool sweep_resume(struct sweep *sweep) {
+    json_t *runs = resume_load(&sweep->plan, results_request.paths[FORMAT_JSON]), *run;
+    const bool is_loaded = runs != NULL;
+    size_t done = 0, i;
+    json_array_foreach(runs, i, run) {
+        struct slot *slot = &sweep->slots[json_number(run, RESUME_INDEX, 0)];
+        *slot = (struct slot){.run = json_incref(run), .is_resumed = true};
+        done += !is_due(slot);
     }
-    json_decref(sweep.axes);
-    json_decref(sweep.finished);
+    if (done > 0 && !results_request.is_dry_run) {
+        fprintf(stderr, "Resuming after %zu of %zu runs\n", done, sweep->plan.runs);
+    }
+    json_decref(runs);
+    return is_loaded;
+}
+
+int command_sweep(void) {
+    static struct sweep sweep;
+    int code = sweep_plan_open(&sweep.plan);
+    if (code == 0 && results_request.is_resuming && !sweep_resume(&sweep)) {
+        code = 1;
+    }
+    if (code == 0 && !results_request.is_dry_run) {
+        runs_execute(&sweep);
+        code = sweep_finish(&sweep);
+    }
+    for (size_t index = 0; index < RUNS_MAX; index++) {
+        json_decref(sweep.slots[index].run);
+    }
+    sweep_plan_close(&sweep.plan);
     return code;
 }

@@ -13,7 +13,7 @@ enum { CELL_BYTES = 4 * QUANTITY_BYTES, LINE_WIDTH = 100, SPREAD_RUNS_MIN = 3 };
 
 static void legend_write(FILE *out) {
     fprintf(out, "\nValues are medians, followed by the range and the number of runs.%s\n",
-            results_request.metric == NULL ? " --all shows every result." : "");
+            request_is_summary() ? " --all shows every result." : "");
 }
 
 static const char *cell_text(struct summary summary, const json_t *metric, char cell[CELL_BYTES]) {
@@ -119,7 +119,7 @@ static void count_hidden_write(FILE *out, const struct results *results, const j
 
 void table_write(FILE *out, const struct results *results) {
     json_t *selected = results_selected(results), *constants = json_array(), *metric;
-    const bool is_summary = results_request.metric == NULL;
+    const bool is_summary = request_is_summary();
     size_t i;
     json_array_foreach(selected, i, metric) {
         if (is_summary && is_constant(results, metric)) {

@@ -1,5 +1,7 @@
 /* bench/cluster/scenario/report.c - see report.h. */
 #include "bench/cluster/scenario/report.h"
+#include "admin/common/json_tools.h"
+#include "base/min_max.h"
 #include "bench/cluster/cluster.h"
 #include "bench/cluster/clock_mode.h"
 #include "bench/cluster/scenario/plan.h"
@@ -101,6 +103,41 @@ json_t *scenario_json(void) {
     return results.report;
 }
 
+/* The highest share of packets, the number of events, or the number of hosts that are hit. */
+static double fault_size(const struct scenario *scenario, uint8_t kind) {
+    const struct sim_network *network = &scenario->settings.network;
+    bool is_hit[SIM_HOSTS_MAX] = {};
+    uint64_t count = 0, ppm = kind == SIM_LOSS        ? network->loss_ppm
+                              : kind == SIM_DUPLICATE ? network->duplicate_ppm
+                                                      : network->replay_ppm;
+    for (size_t i = 0; i < scenario->count; i++) {
+        const struct sim_action *action = &scenario->actions[i];
+        if (action->kind != kind) {
+            continue;
+        }
+        ppm = max_of(ppm, (uint64_t)action->amount);
+        for (uint32_t j = 0; j < action->who.count; j++) {
+            const uint32_t host = action->who.first + j * action->who.step;
+            count += sim_is_request(kind) || !is_hit[host];
+            is_hit[host] = true;
+        }
+    }
+    return sim_is_of_network(kind) ? (double)ppm / SIM_MILLION : (double)count;
+}
+
+json_t *scenario_faults_json(const struct scenario *scenario) {
+    json_t *faults = json_object();
+    for (uint8_t kind = SIM_START; kind < SIM_ACTION_KINDS; kind++) {
+        const bool is_fault = sim_is_fault(kind) || kind == SIM_CLOCK_STEP || kind == SIM_CRASH ||
+                              kind == SIM_RESTART || kind == SIM_LEAVE || kind == SIM_EVICT;
+        const double size = is_fault ? fault_size(scenario, kind) : 0;
+        if (size > 0) {
+            json_put(faults, scenario_verb_name(kind), report_round(size, 7));
+        }
+    }
+    return faults;
+}
+
 static json_t *describe_run(void) {
     const struct scenario *scenario = plan_scenario();
     json_t *variables = json_object();
@@ -124,6 +161,7 @@ static void add_json(const struct recording *recording) {
     report_detection_json(report, &recording->counts, &recording->figures);
     json_object_set_new(report, "impact", impact_json(&recording->figures.impact));
     scenario_rows(report, row);
+    json_put(run, "faults", scenario_faults_json(plan_scenario()));
     json_object_set_new(run, "time_unit", json_string(clock_mode_unit("s")));
     json_object_update(run, report);
     json_decref(report);

@@ -3,6 +3,7 @@
 #define BENCH_CLUSTER_SCENARIO_REPORT_H
 
 #include "bench/cluster/scenario/recorder.h"
+#include "tools/sim/scenario/scenario.h"
 #include <jansson.h>
 
 /* The scenario's time 0 is now. */
@@ -18,5 +19,7 @@ void scenario_report_close(const struct recording *recording);
 json_t *scenario_json(void);
 /* Passes on each number of a report in the simulator's format, named by its path. */
 void scenario_rows(json_t *report, void (*add)(const char *name, double value, const char *unit));
+/* A new object with the size of each kind of fault in the scenario, named by its verb. */
+json_t *scenario_faults_json(const struct scenario *scenario);
 
 #endif

@@ -13,7 +13,13 @@
 #include <math.h>
 #include <string.h>
 
-enum { PAIR_BYTES = 40 /* the least memory that each node needs for each other node */ };
+enum {
+    PAIR_BYTES = 40, /* the least memory that each node needs for each other node */
+    /* What a sweep reserves for a run, which includes the peak while the cluster forms. */
+    EXPECTED_PAIR_BYTES = 120,
+    EXPECTED_NODE_BYTES = 64 << 10,
+    EXPECTED_PROCESS_BYTES = 16 << 20
+};
 
 static bool is_option(const char *argument, const char *prefix) {
     return strncmp(argument, prefix, strlen(prefix)) == 0;
@@ -70,6 +76,12 @@ static bool memory_check(double nodes) {
                nodes, needed_mib, free_mib);
 }
 
+static double expected_kib(double nodes) {
+    return (nodes * nodes * EXPECTED_PAIR_BYTES + nodes * EXPECTED_NODE_BYTES +
+            EXPECTED_PROCESS_BYTES) /
+           1024;
+}
+
 static bool progress_show(void *context, const struct sim *sim, uint64_t until_ns) {
     uint64_t *shown_ns = context;
     if (clock_monotonic_ns() - *shown_ns >= PROGRESS_S * NS_PER_S) {
@@ -99,6 +111,7 @@ static json_t *simulate(const struct command *command, const struct scenario *sc
         json_put_text(variables, scenario->variables[i].name, scenario->variables[i].value);
     }
     json_put(report, "variables", variables);
+    json_put(report, "faults", scenario_faults_json(scenario));
     json_t *run = record_create(&scenario->settings.config, "simulated");
     json_put_text(json_object_get(run, "settings"), "profile", scenario->settings.profile->name);
     json_put(run, "scenario", report);
@@ -114,7 +127,10 @@ int command_simulate(void) {
     }
     cluster.options.nodes = scenario.settings.hosts;
     bool is_good = memory_check(scenario.settings.hosts);
-    if (is_good && !results_request.is_dry_run) {
+    if (is_good && results_request.is_dry_run) {
+        record_dry_run(&scenario.settings.config, "simulated", scenario.settings.seed,
+                       expected_kib(scenario.settings.hosts));
+    } else if (is_good) {
         json_t *run = simulate(&command, &scenario);
         is_good = output_summarize(run) && !cluster.has_failed;
         json_decref(run);
