@@ -73,14 +73,16 @@ class Charts(Simulations):
         Path("s.svg").write_text("previous")
         for metrics, code, message in (("latency --metric trafic", 1, "no result has 'trafic'"),
                                        ("a --metric b --metric c", 2, "use --html")):
-            self.assertIn(message, self.bench(f"--read s.json --svg s.svg --metric {metrics}", code))
+            printed = self.bench(f"--read s.json --svg s.svg --metric {metrics}", code)
+            self.assertIn(message, printed)
             self.assertEqual(Path("s.svg").read_text(), "previous")
 
     def test_the_default_chart_skips_what_differs_only_by_noise(self):
         for samples in ({2: [50, 70, 60], 4: [75, 55, 65]}, {2: [60], 4: [65]}):
             save("s.json", [run_with(fanout, {LATENCY: latency, TRAFFIC: 1000 * fanout + latency})
                             for fanout, latencies in samples.items() for latency in latencies])
-            self.assertRegex(self.bench("--read s.json --svg s.svg"), "^Scenario: traffic per update")
+            printed = self.bench("--read s.json --svg s.svg")
+            self.assertRegex(printed, "^Scenario: traffic per update")
             self.assertEqual(title("s.svg"), "Traffic per update vs. gossip fanout")
 
     def test_a_chart_names_the_size_the_faults_and_the_settings(self):
@@ -133,7 +135,8 @@ class Parallel(Simulations):
 class Resume(Simulations):
     def test_only_the_missing_runs_are_added(self):
         self.bench(f"{SWEEP} --repeat 3 --output whole.json")
-        self.assertIn("from the beginning", self.bench(f"{SWEEP} --repeat 2 --output s.json --resume"))
+        printed = self.bench(f"{SWEEP} --repeat 2 --output s.json --resume")
+        self.assertIn("from the beginning", printed)
         saved = load("s.json")
         killed = {"parameters": {"gossip.fanout": "2"}, "rows": [], "failed": True,
                   "sweep_index": 0}

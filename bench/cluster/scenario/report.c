@@ -127,7 +127,7 @@ static double fault_size(const struct scenario *scenario, uint8_t kind) {
 
 json_t *scenario_faults_json(const struct scenario *scenario) {
     json_t *faults = json_object();
-    for (uint8_t kind = SIM_START; kind < SIM_ACTION_KINDS; kind++) {
+    for (uint8_t kind = SIM_START; kind < (uint8_t)SIM_ACTION_KINDS; kind++) {
         const bool is_fault = sim_is_fault(kind) || kind == SIM_CLOCK_STEP || kind == SIM_CRASH ||
                               kind == SIM_RESTART || kind == SIM_LEAVE || kind == SIM_EVICT;
         const double size = is_fault ? fault_size(scenario, kind) : 0;
