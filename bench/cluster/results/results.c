@@ -146,13 +146,16 @@ const char *run_suspended_phases(const json_t *run, char text[LABEL_BYTES]) {
     return phases_with(run, "suspended_s", 0, text);
 }
 
+/* Runs mostly have their rows in the same order, so the search starts at the previous match. */
 static const json_t *row_find(const json_t *rows, const json_t *metric) {
+    static size_t previous;
     const json_t *name = json_object_get(metric, "name"), *unit = json_object_get(metric, "unit");
-    json_t *row;
-    size_t i;
-    json_array_foreach(rows, i, row) {
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const size_t at = (previous + i) % json_array_size(rows);
+        const json_t *row = json_array_get(rows, at);
         if (json_equal(json_object_get(row, "name"), name) &&
             json_equal(json_object_get(row, "unit"), unit)) {
+            previous = at;
             return row;
         }
     }

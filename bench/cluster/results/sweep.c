@@ -18,10 +18,16 @@
 #include <math.h>
 #include <sched.h>
 #include <string.h>
+#include <time.h>
+
+/* Rewriting the files of a large sweep can take longer than a small simulation. So they are saved
+ * only once the runs that they lack have taken this many times as long as the previous save. */
+enum { SAVE_RATIO = 10 };
 
 struct slot {
     json_t *run; /* NULL until it has finished */
     bool is_resumed, is_running;
+    uint64_t begin_ns;
 };
 
 struct sweep {
@@ -32,6 +38,7 @@ struct sweep {
     size_t next;                /* the first index that has been neither started nor skipped */
     size_t to_finish, finished; /* by this process */
     uint64_t begin_ns;
+    double unsaved_s, save_cpu_s;
 };
 
 static bool has_results(const json_t *run) {
@@ -63,7 +70,8 @@ static json_t *document_create(const struct sweep *sweep) {
                      RESUME_COMBINATIONS, resume_combinations(&sweep->plan), "runs", runs);
 }
 
-static void interim_save(const struct sweep *sweep) {
+static void interim_save(struct sweep *sweep) {
+    const clock_t begin = clock();
     json_t *document = document_create(sweep);
     if (json_array_size(json_object_get(document, "runs")) > 0) {
         struct results results = results_open(document, NULL);
@@ -71,6 +79,8 @@ static void interim_save(const struct sweep *sweep) {
         results_close(&results);
     }
     json_decref(document);
+    sweep->unsaved_s = 0;
+    sweep->save_cpu_s = (double)(clock() - begin) / CLOCKS_PER_SEC;
 }
 
 /* Takes ownership of the output. */
@@ -89,6 +99,7 @@ static void run_finish(struct sweep *sweep, struct child_exit child) {
     json_put_u64(slot->run, "exit_code", (uint64_t)child.code);
     json_put_u64(slot->run, RESUME_INDEX, child.tag);
     sweep->finished++;
+    sweep->unsaved_s += (double)(clock_monotonic_ns() - slot->begin_ns) / NS_PER_S;
     if (has_failed) {
         request_error("run %zu failed with exit code %d", child.tag + 1, child.code);
     }
@@ -143,6 +154,7 @@ static void run_start(struct sweep *sweep, size_t index) {
     json_t *arguments = sweep_plan_arguments(&sweep->plan, index);
     progress_show(sweep, index);
     sweep->slots[index].is_running = true;
+    sweep->slots[index].begin_ns = clock_monotonic_ns();
     if (!child_start(arguments, index)) {
         run_finish(sweep, (struct child_exit){.tag = index, .code = 1});
     }
@@ -173,11 +185,10 @@ static void runs_execute(struct sweep *sweep) {
     sweep->begin_ns = clock_monotonic_ns();
     child_catch_signals();
     for (runs_start(sweep); child_collect(true, &child); runs_start(sweep)) {
-        const size_t finished = sweep->finished;
         do {
             run_finish(sweep, child);
         } while (child_collect(false, &child));
-        if (sweep->finished > finished) {
+        if (sweep->unsaved_s > SAVE_RATIO * sweep->save_cpu_s) {
             interim_save(sweep);
         }
     }
