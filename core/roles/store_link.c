@@ -213,6 +213,22 @@ static bool report_conditions(struct henge_node *node) {
     return has_memory;
 }
 
+/* For henge_node_move_progress. */
+static enum henge_status read_move(const struct henge_node *node, struct move_report *least_out) {
+    enum henge_status status = HENGE_NOT_FOUND;
+    for (const struct store_link *link = node->store_links; link != NULL; link = link->next) {
+        struct move_report report;
+        uint64_t words[COUNTERS_OF(struct move_report)];
+        counters_get(link->move, words, sizeof(words));
+        memcpy(&report, words, sizeof(report));
+        if (report.text[0] != '\0' && (status != HENGE_OK || report.percent < least_out->percent)) {
+            *least_out = report;
+            status = HENGE_OK;
+        }
+    }
+    return status;
+}
+
 /* For the condition data_incomplete. */
 static void report_progress(struct henge_node *node) {
     struct transfer_inputs *inputs = &node->conditions.inputs.transfers;
@@ -435,6 +451,8 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         return HENGE_OK;
     case STORE_GIVE_UP_DISKS:
         return store_give_up_disks(node, call);
+    case STORE_READ_MOVE:
+        return read_move(node, call->move);
     case STORE_GIVE:
         give(loop, node, call);
         return HENGE_OK;

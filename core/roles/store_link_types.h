@@ -4,6 +4,7 @@
 #define CORE_ROLES_STORE_LINK_TYPES_H
 
 #include "base/memory.h"
+#include "core/node/counters.h"
 #include "membership/state/store_marker.h"
 #include "henge/conditions.h"
 #include "henge/node.h"
@@ -65,6 +66,12 @@ struct store_alarms {
     _Atomic uint32_t gaps;
 };
 
+/* See henge_node_move_progress. */
+struct move_report {
+    uint64_t percent;
+    char text[256]; /* empty: the store is neither joining nor draining */
+};
+
 struct store_link {
     /* Set by STORE_ATTACH. */
     uint32_t instance; /* never repeats on this node; STORE_RENEW changes it */
@@ -77,6 +84,7 @@ struct store_link {
     _Atomic bool has_polled;        /* set by the store, and cleared by store_watch.c; relaxed */
     _Atomic bool may_shrink_ring;   /* see struct departure; relaxed, and followed by a wake */
     _Atomic uint64_t recorded_view; /* rings are recorded up to and including this view */
+    counter move[COUNTERS_OF(struct move_report)]; /* written by the store */
 
     struct store_link *next;
     struct henge_events *events; /* its descriptor wakes the store */
@@ -131,6 +139,7 @@ enum store_operation {
     STORE_LET_GO,
     STORE_FORCE_DRAIN,   /* needs no link */
     STORE_GIVE_UP_DISKS, /* likewise */
+    STORE_READ_MOVE,     /* likewise */
     STORE_CONDITION,
     STORE_PROGRESS,
     STORE_INITIALIZED,
@@ -190,6 +199,7 @@ struct store_call {
     /* GIVE_UP_DISKS: the names of the members. */
     const char *const *given_up;
     size_t given_up_count;
+    struct move_report *move; /* READ_MOVE fills it */
     /* PROGRESS: as in struct marker, but exact, and with the blocker's name or "". */
     uint8_t percent;
     const char *blocker;

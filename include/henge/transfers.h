@@ -388,6 +388,20 @@ HENGE_PUBLIC bool henge_transfers_sees_majority(const struct henge_transfers *tr
 HENGE_PUBLIC size_t henge_transfers_waits_for(struct henge_transfers *transfers,
                                               uint16_t *slots_out, size_t room);
 
+/* Reports how far this node's own join or drain is, for display. Other nodes cannot know that,
+ * because it is not gossiped. The percentage is a share of hash ranges, not of bytes. The text says
+ * what the member is doing or waiting for, as in "waiting for n2 (down) to take over its data", and
+ * fits in HENGE_REASON_BYTES. The report is renewed once a second, and can be garbled at that
+ * moment. Of several stores, the least advanced one counts.
+ *
+ *   HENGE_NOT_FOUND  No store of this node is joining or draining, as of its last poll.
+ *
+ * HENGE_STOPPED. Any thread. [may block, about a millisecond] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_move_progress(struct henge_node *node,
+                                                                         uint32_t *percent_out,
+                                                                         char *text_out,
+                                                                         size_t text_bytes);
+
 /* Makes the node DRAINING, like henge_node_set_ring_state, but lets the drain finish even if fewer
  * owners than replicas remain, as long as one does. Every key then has fewer copies, and the
  * condition too_few_owners says so. That holds until the ring state is set again or the node

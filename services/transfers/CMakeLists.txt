@@ -7,4 +7,4 @@ henge_room(transfers
         state_file.c state_format.c store_wire.c tidiness.c transfers.c verify.c vote_tally.c witness.c
         database.c disk_counter.c directory.c store_files.c state_log.c state_rows.c
         extensions.c fetch_sources.c last_scan.c quiet.c standby.c successors.c takeover.c
-        forgetting.c key_hash.c leftovers.c reunion.c)
+        forgetting.c key_hash.c leftovers.c move_report.c reunion.c)

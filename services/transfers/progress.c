@@ -314,6 +314,7 @@ static uint64_t step(struct henge_transfers *transfers, bool is_soon) {
     decide(transfers, &outlook);
     departure_step(transfers);
     report_step(transfers);
+    move_report_step(transfers);
     quiet_step(transfers);
     is_soon |= transfers->progress.may_fetch && !transfers->inquiries.is_planned &&
                transfers->inquiries.can_open;

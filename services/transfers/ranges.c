@@ -227,6 +227,14 @@ bool ranges_include(const struct ranges *ranges, const struct ranges *part) {
     return true;
 }
 
+double ranges_size(const struct ranges *ranges) {
+    double size = 0;
+    for (uint32_t i = 0; i < ranges->count; i++) {
+        size += range_size(ranges->all[i]);
+    }
+    return size;
+}
+
 void ranges_verify(const struct ranges *ranges) {
     for (uint32_t i = 0; i < ranges->count; i++) {
         const struct range *range = &ranges->all[i];

@@ -21,6 +21,10 @@ struct ranges {
 
 #define RANGE_ALL ((struct range){0, UINT64_MAX})
 
+static inline double range_size(struct range range) {
+    return (double)(range.last - range.first) + 1;
+}
+
 /* Writes the one or two ranges of (after, until], and returns how many. */
 int range_split(uint64_t after, uint64_t until, struct range ranges_out[2]);
 
@@ -55,6 +59,8 @@ bool ranges_find_difference(const struct ranges *a, const struct ranges *b, uint
                             struct range *range_out);
 /* Returns whether all hashes of `part` are in the set. */
 bool ranges_include(const struct ranges *ranges, const struct ranges *part);
+/* Returns the number of hashes in the set. */
+double ranges_size(const struct ranges *ranges);
 /* Asserts that the ranges are sorted, and neither overlap nor touch. */
 void ranges_verify(const struct ranges *ranges);
 

@@ -13,11 +13,8 @@
 /* Any maintenance pauses the collection of tombstones, and that matters only if it goes on. */
 #define UNSETTLED_NS (3600 * NS_PER_S)
 
-enum { NAMED_MAX = 4, NAMES_BYTES = (NAMED_MAX + 1) * (HENGE_NAME_BYTES + 16) };
-
-/* Returns how many peers pass the test. */
-static uint32_t write_names(const struct henge_transfers *transfers, peer_test *test,
-                            char text[NAMES_BYTES]) {
+uint32_t write_names(const struct henge_transfers *transfers, peer_test *test,
+                     char text[NAMES_BYTES]) {
     uint32_t count = 0;
     size_t used = 0;
     text[0] = '\0';
@@ -98,7 +95,7 @@ static bool had_disk(const struct henge_transfers *transfers, const struct store
 
 /* A member that is up on an empty disk, or hides its marker, must not be evicted. So report_disks
  * and report_unpaired name those instead. */
-static bool blocks_fill(const struct henge_transfers *transfers, const struct store_peer *peer) {
+bool blocks_fill(const struct henge_transfers *transfers, const struct store_peer *peer) {
     if (peer->is_up && (peer->marker.is_newcomer || peer->hides_markers)) {
         return false;
     }

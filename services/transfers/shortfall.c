@@ -3,10 +3,6 @@
  * data_incomplete and keys_unavailable from that. */
 #include "services/transfers/transfers_internal.h"
 
-static double size_of(struct range range) {
-    return (double)(range.last - range.first) + 1;
-}
-
 static const struct store_peer *find_missing_holder(const struct henge_transfers *transfers,
                                                     const struct owner_peers *owners,
                                                     struct range piece) {
@@ -32,7 +28,7 @@ static double unavailable_part(const struct henge_transfers *transfers,
     for (uint32_t i = 0; i < owners->count; i++) {
         running += owners->all[i]->is_up;
     }
-    return size_of(piece) / 0x1p64 / (running > complete ? running - complete : 1);
+    return range_size(piece) / 0x1p64 / (running > complete ? running - complete : 1);
 }
 
 /* Adds the parts of the range that cannot be completed without a holder that is down. */
@@ -61,7 +57,7 @@ struct shortfall shortfall_of(const struct henge_transfers *transfers) {
     const struct ranges *owned = &transfers->holdings.owns[HENGE_RING_CURRENT];
     struct shortfall shortfall = {.percent = 100};
     struct range range;
-    double all = 0, missing = 0;
+    double missing = 0;
     if (ranges_include(&transfers->holdings.complete, owned)) {
         return shortfall;
     }
@@ -69,7 +65,7 @@ struct shortfall shortfall_of(const struct henge_transfers *transfers) {
     for (uint64_t from = 0;
          ranges_find_difference(owned, &transfers->holdings.complete, from, &range);
          from = range.last + 1) {
-        missing += size_of(range);
+        missing += range_size(range);
         if (may_be_blocked) {
             add_blocked(transfers, range, &shortfall);
         }
@@ -77,10 +73,7 @@ struct shortfall shortfall_of(const struct henge_transfers *transfers) {
             break;
         }
     }
-    for (uint32_t i = 0; i < owned->count; i++) {
-        all += size_of(owned->all[i]);
-    }
-    const double percent = 100 * (1 - missing / all);
+    const double percent = 100 * (1 - missing / ranges_size(owned));
     shortfall.percent = (uint8_t)(percent >= 99 ? 99 : percent > 0 ? percent : 0);
     return shortfall;
 }

@@ -302,6 +302,12 @@ struct reports {
     bool has_refusal, has_discard, has_refill;
 };
 
+/* move_report.c: all zero while the member is ACTIVE. */
+struct move_progress {
+    uint64_t due_ns;
+    double most_owed; /* the highest sum of the debts so far in this drain */
+};
+
 /* own_marker.c: what has been announced besides the marker itself. */
 struct announced {
     uint64_t arrived;
@@ -390,6 +396,7 @@ struct henge_transfers {
     struct store_alarms alarms; /* written by the gossip thread */
     struct saving saving;
     struct reports reports;
+    struct move_progress move;
     struct announced announced;
     struct store_departure departure;
     struct progress progress;

@@ -64,6 +64,7 @@
  *     shortfall.c      how much of the current ranges is complete
  *     departure.c      whether there are enough successors, and whether the member is to leave
  *     report.c         reports what blocks progress
+ *     move_report.c    how far this member's own join or drain is
  *     own_marker.c     advertises that progress in the marker
  *     progress.c       henge_transfers_poll: input, output, drains and deletes
  *     transfers.c      the other public functions
@@ -508,10 +509,19 @@ bool departure_lacks_successors(const struct henge_transfers *transfers);
 void departure_step(struct henge_transfers *transfers);
 
 /* report.c */
+enum { NAMED_MAX = 4, NAMES_BYTES = (NAMED_MAX + 1) * (HENGE_NAME_BYTES + 16) };
+/* Writes "n1, n2 (down) and 3 more". Returns how many peers pass the test. */
+uint32_t write_names(const struct henge_transfers *transfers, peer_test *test,
+                     char text[NAMES_BYTES]);
+/* Whether the peer may hold data that this store lacks, and does not answer. */
+peer_test blocks_fill;
 /* Passes it to the node, if it has changed. */
 void report_shortfall(struct henge_transfers *transfers, struct shortfall shortfall);
 void report_refusal(const struct henge_transfers *transfers);
 void report_step(struct henge_transfers *transfers);
+
+/* move_report.c */
+void move_report_step(struct henge_transfers *transfers);
 
 /* own_marker.c */
 struct outlook {

@@ -2,6 +2,9 @@
  * owners, and hand off their data first. */
 #include "henge/henge.h"
 #include "tests/unit/transfers/quorum_stores.h"
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 TestSuite(departures, .init = init, .fini = stores_end);
 
@@ -224,4 +227,31 @@ Test(departures, a_leaving_and_a_pending_owner_cannot_refill_a_copy_even_without
     }
     henge_reader_end(reader);
     henge_reader_destroy(reader);
+}
+
+/* Returns "40%: TEXT", or "none". */
+static const char *progress_of(int host) {
+    static char line[2 * HENGE_REASON_BYTES];
+    char text[HENGE_REASON_BYTES];
+    uint32_t percent;
+    const enum henge_status status =
+        henge_node_move_progress(hosts[host].node, &percent, text, sizeof(text));
+    cr_assert(status == HENGE_OK || status == HENGE_NOT_FOUND);
+    (void)snprintf(line, sizeof(line), "%u%%: %s", percent, text);
+    return status == HENGE_OK ? line : "none";
+}
+
+Test(departures, a_drain_reports_its_progress_and_whom_it_waits_for) {
+    form(4);
+    cr_expect_str_eq(progress_of(3), "none");
+    stores[1][0].is_stuck = true;
+    drain(3);
+    run(10 * SECOND);
+    const char *stuck = progress_of(3);
+    const long percent = strtol(stuck, nullptr, 10);
+    cr_expect(percent > 0 && percent < 100, "%s", stuck);
+    cr_expect_not_null(strstr(stuck, ": waiting for h1 to take over its data"), "%s", stuck);
+    cr_assert_eq(henge_node_set_ring_state(hosts[3].node, HENGE_RING_ACTIVE), HENGE_OK);
+    run(10 * SECOND);
+    cr_expect_str_eq(progress_of(3), "none");
 }
