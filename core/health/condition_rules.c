@@ -311,7 +311,8 @@ static void ring_unbalanced_describe(const struct henge_node *node,
             out,
             "if the data survives a restart, stop all nodes, and start them with ring.even_zones = yes; nodes whose values differ cannot join each other");
     } else {
-        zone_balance_describe(inputs->zone_load_percent, ZONE_BALANCE_REPLICAS, out);
+        zone_balance_describe(inputs->zone_load_percent, ZONE_BALANCE_REPLICAS,
+                              down_count(node) > 0, out);
     }
 }
 

@@ -102,14 +102,16 @@ uint32_t zone_balance_load_percent(const struct zone_balance *balance) {
     return highest < UINT32_MAX ? (uint32_t)highest : UINT32_MAX;
 }
 
-void zone_balance_describe(uint32_t load_percent, uint32_t replicas,
+void zone_balance_describe(uint32_t load_percent, uint32_t replicas, bool may_lack_dead,
                            struct henge_condition_state *out) {
     CONDITION_CAUSE(out,
                     "the zones are so uneven that, with %u replicas per key, some members hold "
                     "about %u.%02u times their share",
                     replicas, load_percent / 100, load_percent % 100);
-    CONDITION_REMEDY(out,
-                     "give the zones equal total weight; 'henge ring' shows each member's load");
+    CONDITION_REMEDY(
+        out, "%s; 'henge ring' shows each member's load",
+        may_lack_dead ? "restart or evict the members that are down before you change any weights"
+                      : "give the zones equal total weight");
 }
 
 void zone_risk_describe(double share, uint32_t replicas, struct henge_condition_state *out) {

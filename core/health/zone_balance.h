@@ -33,8 +33,9 @@ void zone_balance_add(struct zone_balance *balance, const char *zone, uint64_t p
  * of an overloaded zone. 100 if the zones cause no imbalance. */
 uint32_t zone_balance_load_percent(const struct zone_balance *balance);
 
-/* Writes the cause and the remedy of ring_unbalanced. */
-void zone_balance_describe(uint32_t load_percent, uint32_t replicas,
+/* Writes the cause and the remedy of ring_unbalanced. `may_lack_dead`: dead members may have lost
+ * their places in the ring, which would be the real cause. */
+void zone_balance_describe(uint32_t load_percent, uint32_t replicas, bool may_lack_dead,
                            struct henge_condition_state *out);
 /* Writes its other cause, given a nonzero result of ring_zone_risk. */
 void zone_risk_describe(double share, uint32_t replicas, struct henge_condition_state *out);

@@ -1,6 +1,7 @@
 /* When ring_unbalanced warns of a zone that is too small. In simulated time. */
 #include "tests/support/hosts.h"
 #include <criterion/criterion.h>
+#include <string.h>
 
 /* Three zones of four. A zone of one next to two of them has three times its share. */
 enum { COUNT = 12, FIRST_OF_C = 8, HELD_MS = 20000, REMOVAL_MS = 90000 };
@@ -63,4 +64,12 @@ Test(small_zones, dead_members_count_while_they_keep_their_keys) {
     }
     cr_assert_not(warns_after(REMOVAL_MS / 2));
     cr_assert(warns_after(REMOVAL_MS));
+    struct henge_condition_state active[HENGE_CONDITIONS_MAX] = {{.size_bytes = sizeof(active[0])}};
+    size_t count, advised = 0;
+    cr_assert_eq(henge_conditions_get(hosts[0].node, active, HENGE_CONDITIONS_MAX, &count),
+                 HENGE_OK);
+    for (size_t i = 0; i < count; i++) {
+        advised += strstr(active[i].remedy, "that are down before you change any weights") != NULL;
+    }
+    cr_expect_eq(advised, 1, "the zones are uneven only because of the dead");
 }

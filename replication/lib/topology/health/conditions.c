@@ -263,7 +263,7 @@ static void ring_unbalanced_describe(const struct henge_topology *topology,
                                      struct henge_condition_state *out) {
     const struct topology_record *record = topology->record;
     if (topology->health.zone_risk <= 0) {
-        zone_balance_describe(topology->health.zone_load_percent, record->replicas, out);
+        zone_balance_describe(topology->health.zone_load_percent, record->replicas, false, out);
         return;
     }
     zone_risk_describe(topology->health.zone_risk, record->replicas, out);
