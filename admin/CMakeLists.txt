@@ -28,7 +28,8 @@ endfunction()
 
 henge_tool_parts(tools_common
     common/atomic_file.c common/clock.c common/health.c common/json_tools.c common/reason.c
-    common/quantities.c common/sibling.c common/topology_words.c
+    common/member_words.c common/quantities.c common/sibling.c common/topology_words.c
+    common/transfers_words.c
     common/utf8.c control/path.c control/protocol.c ../base/parent_only.c)
 henge_tool_parts(control_client control/client.c)
 henge_tool_parts(ring_plan json/ring_load.c json/ring_plan.c json/table_plan.c
@@ -40,14 +41,15 @@ henge_tool_parts(admin_settings
 henge_tool_parts(admin_core
     control/connection.c control/server.c event_feed.c
     events/event_history.c events/event_log.c events/former_members.c events/handler_process.c
-    events/handlers.c json/json_info.c json/json_view.c requests/node_changes.c
+    events/handlers.c events/member_updates.c
+    json/json_info.c json/json_view.c requests/node_changes.c
     support/background_join.c support/worker.c)
 henge_tool_parts(admin_requests
     events/known_members.c json/json_conditions.c json/ring_report.c
     requests/application.c requests/application_metrics.c requests/broadcast_request.c
     requests/unreachable_metric.c
     requests/config_request.c requests/down_sample.c requests/key_requests.c requests/messages.c
-    requests/metrics_text.c requests/reload.c requests/remote.c
+    requests/metrics_text.c requests/move_survey.c requests/reload.c requests/remote.c
     requests/requests.c requests/gossip_stop.c requests/stop_request.c
     requests/member_stores.c requests/ring_check.c requests/ring_requests.c
     requests/transfers_drain.c requests/transfers_give_up.c

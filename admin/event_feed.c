@@ -165,12 +165,12 @@ static void event_log_write(struct henge_admin *admin, const struct henge_event 
     }
 }
 
-static void event_publish(struct henge_admin *admin, const struct henge_event *event,
+static void event_publish(struct henge_admin *admin, const struct history_entry *entry,
                           uint64_t now_ms) {
     if (admin->server == NULL) {
         return;
     }
-    json_t *object = json_event(event);
+    json_t *object = history_entry_json(entry);
     size_t bytes = 0;
     char *line = json_line(object, &bytes);
     json_decref(object);
@@ -181,7 +181,8 @@ static void event_publish(struct henge_admin *admin, const struct henge_event *e
 }
 
 /* Queues the event for its handler, together with the member's record if the view still has it. */
-static void event_dispatch(struct henge_admin *admin, const struct henge_event *event) {
+static void event_dispatch(struct henge_admin *admin, const struct history_entry *entry) {
+    const struct henge_event *event = &entry->event;
     const struct handler_options *options = &admin->options->handlers;
     const enum handler_kind kind = handler_for_event(options, event);
     if (event->type == HENGE_RESYNC) {
@@ -192,7 +193,7 @@ static void event_dispatch(struct henge_admin *admin, const struct henge_event *
     }
     const struct henge_view *view;
     struct henge_member member;
-    json_t *object = json_event(event);
+    json_t *object = history_entry_json(entry);
     henge_reader_begin(admin->reader, &view);
     if (henge_members_find(view, event->name, &member) == HENGE_OK) {
         json_put(object, "member", json_member(&member));
@@ -207,7 +208,11 @@ static void event_handle(struct henge_admin *admin, const struct henge_event *ev
     struct former_member member;
     struct former_member before;
     const bool is_self = strcmp(event->name, henge_node_name(admin->node)) == 0;
-    event_history_add(&admin->history, event);
+    struct history_entry entry;
+    memset(&entry, 0, sizeof(entry)); /* the history reads the padding too */
+    memcpy(&entry.event, event, sizeof(*event));
+    entry.update = member_updates_follow(&admin->updates, admin->reader, event);
+    event_history_add(&admin->history, &entry);
     admin->known.is_changed |= event->name[0] != '\0' || event->type == HENGE_RESYNC ||
                                event->type == HENGE_CONDITIONS_CHANGED;
     name_conflict_check(admin, event);
@@ -218,8 +223,8 @@ static void event_handle(struct henge_admin *admin, const struct henge_event *ev
                                           .reason = member.reason,
                                           .since = former_update(admin, event, &member, &before)};
     event_log_write(admin, event, &details, now_ms);
-    event_publish(admin, event, now_ms);
-    event_dispatch(admin, event);
+    event_publish(admin, &entry, now_ms);
+    event_dispatch(admin, &entry);
 }
 
 void event_feed_turn(struct henge_admin *admin, uint64_t now_ms) {
@@ -240,5 +245,6 @@ void event_feed_turn(struct henge_admin *admin, uint64_t now_ms) {
     }
     if (has_lost) {
         event_feed_catch_up(admin);
+        member_updates_catch_up(&admin->updates, admin->reader);
     }
 }

@@ -70,6 +70,7 @@ enum henge_status admin_attach(struct henge_admin *admin, struct henge_node *nod
         }
         event_feed_catch_up(admin);
     }
+    member_updates_catch_up(&admin->updates, admin->reader);
     messages_open(admin);
     const struct worker_parts parts = {.reload = &admin->reload, .application = admin->application};
     admin->worker = worker_start(node, reload_init(&admin->reload, options), &parts);
@@ -167,11 +168,13 @@ static void checks_run(struct henge_admin *admin, uint64_t now_ms) {
 static int wait_ms(const struct henge_admin *admin, uint64_t now_ms, uint64_t due_ms,
                    int control_ms) {
     const bool is_live = !admin->has_node_stopped;
+    const struct remote *movers = &admin->moves.remote;
     const uint64_t others_ms[] = {admin->checks_due_ms,
                                   admin->known.missing_due_ms,
                                   admin->event_log.window_end_ms,
                                   admin->messages_due_ms,
                                   admin_hooks.waits(admin).due_ms,
+                                  is_live && remote_fd(movers) >= 0 ? movers->due_ms : UINT64_MAX,
                                   is_live && remote_fd(&admin->remote) >= 0 ? admin->remote.due_ms
                                                                             : UINT64_MAX};
     for (size_t i = 0; i < sizeof(others_ms) / sizeof(others_ms[0]); i++) {
@@ -186,7 +189,7 @@ static struct pollfd readable(int fd) {
 }
 
 enum admin_wake admin_turn(struct henge_admin *admin, int wake_fd, uint64_t due_ms) {
-    enum { WAKE = 0, EVENTS, MESSAGES, REMOTE, LOAD, REPLIES, TOPOLOGY, CONTROL };
+    enum { WAKE = 0, EVENTS, MESSAGES, REMOTE, MOVES, LOAD, REPLIES, TOPOLOGY, CONTROL };
     struct pollfd fds[CONTROL + CONTROL_POLL_MAX];
     int timeout_ms = -1;
     uint64_t now_ms = clock_ms();
@@ -197,6 +200,7 @@ enum admin_wake admin_turn(struct henge_admin *admin, int wake_fd, uint64_t due_
     fds[MESSAGES] =
         readable(is_live && admin->messenger != NULL ? henge_messenger_fd(admin->messenger) : -1);
     fds[REMOTE] = readable(is_live ? remote_fd(&admin->remote) : -1);
+    fds[MOVES] = readable(is_live ? remote_fd(&admin->moves.remote) : -1);
     const struct hook_waits waits = admin_hooks.waits(admin);
     fds[LOAD] = readable(is_live ? waits.load_fd : -1);
     fds[TOPOLOGY] = readable(is_live ? waits.topology_fd : -1);
@@ -229,6 +233,7 @@ enum admin_wake admin_turn(struct henge_admin *admin, int wake_fd, uint64_t due_
         control_server_turn(admin->server, now_ms, &fds[CONTROL], count);
     }
     remote_turn(&admin->remote, now_ms);
+    move_survey_turn(&admin->moves, now_ms);
     checks_run(admin, now_ms);
     return ADMIN_TURNED;
 }
@@ -259,6 +264,8 @@ void admin_detach(struct henge_admin *admin) {
     admin_hooks.close(admin);
     gossip_stop_close(&admin->gossip_stop);
     remote_close(&admin->remote);
+    move_survey_close(&admin->moves);
+    member_updates_clear(&admin->updates);
     if (admin->messenger != NULL) {
         henge_messenger_destroy(admin->messenger);
     }

@@ -1,6 +1,7 @@
 /* health.c - see health.h. */
 #include "admin/common/health.h"
 #include "admin/common/json_tools.h"
+#include "admin/common/transfers_words.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -263,24 +264,6 @@ static json_t *self_summary(const json_t *info) {
         json_put(self, keys[i], json_incref(json_object_get(info, keys[i])));
     }
     return self;
-}
-
-/* Returns NULL if no member uses transfers. */
-static json_t *transfers_summary(const json_t *info) {
-    static const char prefix[] = "transfers_";
-    const char *key;
-    json_t *value;
-    if (json_number(info, "transfers_members", 0) == 0) {
-        return NULL;
-    }
-    json_t *summary = json_object();
-    json_object_foreach((json_t *)(uintptr_t)info, key, value) {
-        if (strncmp(key, prefix, sizeof(prefix) - 1) == 0) {
-            json_put(summary, key + sizeof(prefix) - 1, json_incref(value));
-        }
-    }
-    json_put(summary, "members_joining", json_integer(json_number(info, "members_joining", 0)));
-    return summary;
 }
 
 /* Makes the finding the worst one after the critical conditions, which may explain it. */

@@ -24,6 +24,7 @@ const char *health_level_text(enum health_level level); /* "OK", "WARNING", ... 
  *                      "has_majority","absences"},
  *      "alive","suspect","dead","left","agreement",
  *      "ring":{"version","fingerprint","is_pending","owners","points","load_max","fullest"},
+ *      "transfers": see transfers_words.h,
  *      "zones":[{"zone","alive","suspect","dead","share"}],
  *      "versions":{VERSION or "older":count},"features":[],"features_waiting":{FEATURE:[names]},
  *      "conditions":[{"name","severity","cause","remedy",...}],

@@ -1,6 +1,7 @@
 /* topology_words.c - see topology_words.h. */
 #include "admin/common/topology_words.h"
 #include "admin/common/json_tools.h"
+#include "admin/common/member_words.h"
 
 #include <henge/config.h>
 
@@ -110,6 +111,34 @@ const char *topology_member_notes(const json_t *member, char text_out[NOTES_BYTE
         }
     }
     return text_out;
+}
+
+/* The record is frozen without its store, so "UP" alone does not prove much. */
+void topology_member_put_state(json_t *member) {
+    const char *status = json_text(member, "status", "");
+    const char *presence = json_text(member, "presence", "");
+    const int64_t weight = json_number(member, "weight", 0);
+    const int64_t next = json_number(member, "next_weight", 0);
+    const struct {
+        bool holds;
+        const char *state, *attention;
+    } states[] = {{weight == 0 && next == 0, "out", ATTENTION_NONE},
+                  {strcmp(status, "DOWN") == 0, "down", ATTENTION_CRITICAL},
+                  {strcmp(presence, "gone") == 0, "unreachable", ATTENTION_CRITICAL},
+                  {strcmp(presence, "suspect") == 0, "suspected", ATTENTION_WARNING},
+                  {strcmp(presence, "recorded") != 0, "not serving", ATTENTION_CRITICAL},
+                  {strcmp(status, "CATCHING_UP") == 0,
+                   json_flag(member, "is_empty") ? "refilling" : "catching up", ATTENTION_WARNING},
+                  {json_number(member, "lag_seconds", 0) > 0, "behind", ATTENTION_WARNING},
+                  {weight == 0, "joining", ATTENTION_MOVING},
+                  {next == 0, "leaving", ATTENTION_MOVING},
+                  {true, "up", ATTENTION_OK}};
+    size_t first = 0;
+    while (!states[first].holds) {
+        first++;
+    }
+    json_put_text(member, "state", states[first].state);
+    json_put_text(member, "attention", states[first].attention);
 }
 
 /* --- The change in progress --- */

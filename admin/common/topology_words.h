@@ -20,6 +20,9 @@ const char *topology_member_discrepancy(const json_t *member);
 /* "joining, fetching 40% (1.2 GiB)", or "". Returns text_out. */
 const char *topology_member_notes(const json_t *member, char text_out[NOTES_BYTES]);
 
+/* Adds "state", such as "up" or "catching up", and "attention" (member_words.h). */
+void topology_member_put_state(json_t *member);
+
 /* "kv4 is joining; kv2 is leaving". `members` needs only those whose weight is changing. */
 void topology_describe_change(const json_t *members, char text_out[DESCRIPTION_BYTES]);
 /* "1.2 GiB moved, about 5 min left", without whatever is unknown. Returns text_out. */

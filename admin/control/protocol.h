@@ -14,6 +14,8 @@
  *
  *     members                                 what `henge members --json` prints
  *     info        [brief true]                brief: without the topology and the application
+ *                 [with_moves true]           see admin/requests/move_survey.h
+ *     move report                             this member only: admin/requests/move_survey.h
  *     lookup      key or hash, [count 1..8], [explain true]
  *                 [all_replicas true]         a topology's or a store's replicas replace count
  *     ring        [ranges true], [saved true] saved: the bytes of henge_ring_save in hexadecimal;

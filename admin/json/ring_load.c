@@ -160,29 +160,35 @@ static uint32_t too_heavy_find(const struct ring_load *load) {
     return HENGE_NO_SLOT;
 }
 
-void ring_load_put_balance(json_t *object, const struct ring_load *load, const char *zone) {
+void ring_load_put_balance(json_t *object, const struct ring_load *load, const char *zone,
+                           const char *absent) {
     const double balance = ring_load_ratio(load, load->fullest);
     const char *name = henge_ring_name(load->ring, load->fullest);
     const uint32_t heavy = too_heavy_find(load);
     const char *cause = "";
     char note[512] = "";
+    char restore[192];
     struct slot_load total;
+    snprintf(restore, sizeof(restore),
+             "%s is down, so restart or evict it before you change any weights",
+             absent != NULL ? absent : "");
     if (balance > uneven_ratio && is_zone_too_small(load, &total)) {
         const bool is_named = zone != NULL && zone[0] != '\0';
         cause = "uneven zones";
         snprintf(note, sizeof(note),
                  "%s %s has %.0f%% of the capacity but holds %.0f%% of all replicas, because each "
-                 "key is spread across zones; give the zones equal total weight",
+                 "key is spread across zones; %s",
                  is_named ? "zone" : "the zone of", is_named ? zone : name,
-                 100 * fair_share(load, total.capacity),
-                 100 * total.replica_share / load->replicas);
+                 100 * fair_share(load, total.capacity), 100 * total.replica_share / load->replicas,
+                 absent != NULL ? restore : "give the zones equal total weight");
     } else if (balance > uneven_ratio && heavy != HENGE_NO_SLOT) {
         cause = "uneven weights";
-        snprintf(note, sizeof(note),
-                 "%s has %.0f%% of the capacity but can hold only one of each key's %u replicas; "
-                 "even out the weights or add members",
-                 henge_ring_name(load->ring, heavy),
-                 100 * fair_share(load, load->by_slot[heavy].capacity), (unsigned)load->replicas);
+        snprintf(
+            note, sizeof(note),
+            "%s has %.0f%% of the capacity but can hold only one of each key's %u replicas; %s",
+            henge_ring_name(load->ring, heavy),
+            100 * fair_share(load, load->by_slot[heavy].capacity), (unsigned)load->replicas,
+            absent != NULL ? restore : "even out the weights or add members");
     }
     json_put(object, "replica_balance", json_real(balance));
     json_put_text(object, "replica_fullest", name != NULL ? name : "");

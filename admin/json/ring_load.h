@@ -47,12 +47,15 @@ double ring_load_relative(const struct ring_load *load, uint32_t slot, double sh
 double ring_load_ratio(const struct ring_load *load, uint32_t slot);
 
 /* Adds these fields. `zone` is the name of the fullest member's zone, or NULL if it is unknown.
+ * `absent` names a dead member that the ring lacks, or is NULL. The ring is then not the one that
+ * the operator has laid out, so the remedy is to settle that first.
  *
  *     replica_balance   the highest ratio
  *     replica_fullest   the member that has it
  *     replica_cause     "uneven zones", "uneven weights", or "" if only token placement matters
  *     replica_note      the cause and its remedy as a sentence, or "" */
-void ring_load_put_balance(json_t *object, const struct ring_load *load, const char *zone);
+void ring_load_put_balance(json_t *object, const struct ring_load *load, const char *zone,
+                           const char *absent);
 
 /* Adds "moved", "lists_moved", "copies" and "moves" (ring_plan.h). `owners` must be valid. */
 void ring_load_put_moves(json_t *object, const struct henge_ring *from, const struct henge_ring *to,

@@ -304,7 +304,7 @@ static json_t *side_json(const struct side *side) {
     json_put(object, "balance", json_real(balance(side)));
     const uint32_t fullest = side->load.fullest;
     ring_load_put_balance(object, &side->load,
-                          fullest < side->count ? side->members[fullest].zone : NULL);
+                          fullest < side->count ? side->members[fullest].zone : NULL, NULL);
     return object;
 }
 

@@ -116,7 +116,7 @@ static void members_put(json_t *document, const struct henge_view *view,
 }
 
 static enum henge_status loads_put(json_t *document, const struct henge_view *view,
-                                   uint32_t replicas, const json_t *weights) {
+                                   uint32_t replicas, const json_t *weights, const char *absent) {
     const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
     const uint64_t installed = henge_view_installed_version(view);
     const uint32_t partitions = henge_ring_partitions(ring);
@@ -140,7 +140,7 @@ static enum henge_status loads_put(json_t *document, const struct henge_view *vi
         json_put_text(document, "placement_kind", partitions != 0 ? "partitions" : "ring");
         json_put_u64(document, "partitions", partitions);
         json_put_bool(document, "has_own_hash", henge_ring_has_own_hash(ring));
-        ring_load_put_balance(document, &load, has_zone ? fullest.zone : NULL);
+        ring_load_put_balance(document, &load, has_zone ? fullest.zone : NULL, absent);
     }
     ring_load_release(&load);
     return status;
@@ -166,16 +166,17 @@ static void listed_put(json_t *document, const struct henge_ring_spec *spec) {
 }
 
 enum henge_status ring_report_load(json_t *document, const struct henge_view *view,
-                                   uint32_t replicas, const json_t *weights) {
+                                   uint32_t replicas, const json_t *weights, const char *absent) {
     struct henge_ring_spec *spec = NULL;
     enum henge_status status = henge_ring_partitions(henge_view_ring(view, HENGE_RING_CURRENT)) != 0
                                    ? henge_view_ring_spec(view, &spec)
                                    : HENGE_NOT_FOUND;
     if (status != HENGE_OK) {
-        return status == HENGE_NOT_FOUND ? loads_put(document, view, replicas, weights) : status;
+        return status == HENGE_NOT_FOUND ? loads_put(document, view, replicas, weights, absent)
+                                         : status;
     }
     json_t *listed = ring_load_weights(spec->members, spec->members_count);
-    status = loads_put(document, view, spec->replicas, listed);
+    status = loads_put(document, view, spec->replicas, listed, absent);
     listed_put(document, spec);
     json_decref(listed);
     henge_ring_spec_destroy(spec);

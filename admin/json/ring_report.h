@@ -15,9 +15,10 @@
  * It also adds "placement_kind" ("ring" or "partitions"), "partitions", "primary_balance",
  * "primary_fullest", "peers_max" and "peers_mean", and each member's "primary_load" and "peers".
  * `weights` is as for ring_load_measure, and is used only with partitions. An installed table has
- * its own weights and replicas. "has_own_hash" is henge_ring_has_own_hash. */
+ * its own weights and replicas. "has_own_hash" is henge_ring_has_own_hash. `absent` is as for
+ * ring_load_put_balance. */
 enum henge_status ring_report_load(json_t *document, const struct henge_view *view,
-                                   uint32_t replicas, const json_t *weights);
+                                   uint32_t replicas, const json_t *weights, const char *absent);
 
 /* One member's place in the other rings of the view, and its record if the view has one:
  *

@@ -83,11 +83,13 @@ static bool is_ready(struct application *application, const char *problem,
     return false;
 }
 
-void application_put_condition(struct application *application, const char *problem,
-                               bool awaits_owners, json_t *info) {
+void application_put_condition(struct application *application, struct topology_standing standing,
+                               json_t *info) {
+    static const char callback_remedy[] =
+        "wait if the application is starting or fetching its data; if this lasts, see its log";
     char reason[HENGE_REASON_BYTES];
     char cause[HENGE_REASON_BYTES + 64];
-    if (is_ready(application, problem, reason)) {
+    if (is_ready(application, standing.problem, reason)) {
         return;
     }
     json_t *condition = json_object();
@@ -95,12 +97,13 @@ void application_put_condition(struct application *application, const char *prob
     json_put_text(condition, "name", HEALTH_APPLICATION_NOT_READY);
     json_put_text(condition, "severity", henge_severity_text(HENGE_SEVERITY_WARNING));
     json_put_text(condition, "cause", cause);
-    json_put_text(condition, "remedy", "");
+    json_put_text(condition, "remedy",
+                  standing.problem != NULL ? standing.remedy : callback_remedy);
     json_put_time(condition, "since", application->unready_since_ms);
     json_put_bool(condition, "blocks_readiness", true);
     json_put_bool(condition, "blocks_stability", false);
     json_put_bool(condition, HEALTH_ONLY_AWAITS_OWNERS,
-                  awaits_owners && reports_ready(application, reason));
+                  standing.awaits_owners && reports_ready(application, reason));
     /* The list is ordered by severity, and this is the lowest. */
     (void)json_array_append_new(json_object_get(info, "conditions"), condition);
 }

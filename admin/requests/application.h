@@ -4,6 +4,7 @@
 #ifndef ADMIN_REQUESTS_APPLICATION_H
 #define ADMIN_REQUESTS_APPLICATION_H
 
+#include "admin/requests/hooks.h"
 #include "admin/requests/reload.h"
 #include "admin/support/callback.h"
 #include "admin/support/worker.h"
@@ -31,11 +32,11 @@ struct application *application_create(const struct henge_admin_options *options
 /* Waits for callbacks that are still running. Accepts NULL. */
 void application_destroy(struct application *application);
 
-/* Adds the condition application_not_ready to the reply to `info`, if it applies. Unless
- * `problem` is NULL, the application is unready for that reason. Its callback is then asked only
- * if that problem `awaits_owners`, to find out whether it is the only one. */
-void application_put_condition(struct application *application, const char *problem,
-                               bool awaits_owners, json_t *info);
+/* Adds the condition application_not_ready to the reply to `info`, if it applies. If the standing
+ * has a problem, the application is unready for that reason. Its callback is then asked only if
+ * that problem `awaits_owners`, to find out whether it is the only one. */
+void application_put_condition(struct application *application, struct topology_standing standing,
+                               json_t *info);
 void application_print_metrics(struct application *application, const char *problem, FILE *out);
 
 /* The requests `leave`, `drain` and `activate`. */

@@ -22,7 +22,8 @@ struct roster_facts {
 /* Whether an application's topology lets it serve. */
 struct topology_standing {
     const char *problem; /* NULL: it does */
-    bool awaits_owners;  /* other owners may have to start first */
+    const char *remedy;
+    bool awaits_owners; /* other owners may have to start first */
 };
 
 /* What the loop has to wait for. A descriptor may be -1. */

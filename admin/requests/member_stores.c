@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 /* The fields of a store's marker, as membership/state/store_marker.h documents them. */
-enum { FIELD_ROLE = 0, FIELD_REPLICAS = 5 };
+enum { FIELD_ROLE = 0, FIELD_REPLICAS = 5, FIELD_PERCENT = 6 };
 
 static unsigned long marker_field(const char *marker, int index) {
     unsigned long value = 0;
@@ -33,9 +33,20 @@ size_t member_stores(const struct henge_member *member,
         const unsigned long replicas = marker_field(marker, FIELD_REPLICAS);
         stores_out[count++] = (struct member_store){
             .has_role = marker_field(marker, FIELD_ROLE) != 0,
-            .replicas = replicas <= HENGE_ROUTE_OWNERS_MAX ? (uint32_t)replicas : 0};
+            .replicas = replicas <= HENGE_ROUTE_OWNERS_MAX ? (uint32_t)replicas : 0,
+            .percent = (uint32_t)marker_field(marker, FIELD_PERCENT)};
     }
     return count;
+}
+
+uint32_t member_data_percent(const struct henge_member *member) {
+    struct member_store stores[MEMBER_STORES_MAX];
+    const size_t count = member_stores(member, stores);
+    uint32_t percent = 100;
+    for (size_t i = 0; i < count; i++) {
+        percent = stores[i].percent < percent ? stores[i].percent : percent;
+    }
+    return percent;
 }
 
 static uint32_t replicas_of(const struct henge_member *member) {

@@ -129,7 +129,12 @@ void remote_turn(struct remote *remote, uint64_t now_ms) {
     while (henge_messenger_next(remote->caller, &event) == HENGE_OK) {
         if (event.type == HENGE_REQUEST_ENDED) {
             struct remote_call *call = event.context;
-            control_server_answer(remote->server, call->client, reply_of(remote, &event), now_ms);
+            json_t *reply = reply_of(remote, &event);
+            if (remote->replies != NULL) {
+                json_put(remote->replies, call->name, reply);
+            } else {
+                control_server_answer(remote->server, call->client, reply, now_ms);
+            }
             call->client = CONTROL_NO_CLIENT;
         }
     }

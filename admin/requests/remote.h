@@ -29,6 +29,7 @@ struct remote {
     struct henge_reader *reader;
     struct control_server *server;
     struct control_handler handler;
+    json_t *replies; /* unless NULL, it collects the replies by member, and no client gets them */
 
     /* There only while calls are open: a daemon that has asked all members keeps no connections. */
     struct henge_messenger *caller;

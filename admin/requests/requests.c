@@ -5,6 +5,7 @@
  * sends the reply to the client later. */
 #include "admin/common/clock.h"
 #include "admin/common/json_tools.h"
+#include "admin/common/member_words.h"
 #include "admin/common/ring_text.h"
 #include "admin/requests/member_stores.h"
 #include "admin/requests/state.h"
@@ -30,7 +31,7 @@
 static read_function read_members, read_info, read_lookup, read_ring, read_events, read_metrics,
     evict_check;
 static amend_function info_amend, ring_amend, metrics_amend;
-static answer_function ok_to_stop;
+static answer_function move_report, ok_to_stop;
 
 static const struct request_verb verbs[] = {
     {"members", .read = read_members, .with_hint = true},
@@ -43,6 +44,7 @@ static const struct request_verb verbs[] = {
     {"ring install", .change = ring_install_request},
     {"ring export", .read = ring_export_request},
     {"ring download", .read = ring_download_request},
+    {"move report", .answer = move_report},
     {"events", .read = read_events},
     {"metrics", .read = read_metrics, .amend = metrics_amend},
     {"broadcast", .read = broadcast_request, .acts = true},
@@ -181,6 +183,21 @@ static json_t *failed(const char *verb, enum henge_status status) {
     return control_error(text, "%s: %s", verb, text);
 }
 
+/* Adds what each record means. A joining member owns nothing, so it lacks no data. */
+static void members_explain(json_t *members, const struct henge_view *view) {
+    size_t index;
+    json_t *entry;
+    json_array_foreach(members, index, entry) {
+        struct henge_member member;
+        if (henge_members_find(view, json_text(entry, "name", ""), &member) == HENGE_OK &&
+            member.status < HENGE_DEAD && member.ring_state != HENGE_RING_JOINING &&
+            henge_view_epoch(view) == 0 && member_has_transfers(&member)) {
+            json_put_u64(entry, "data_percent", member_data_percent(&member));
+        }
+        member_put_words(entry);
+    }
+}
+
 static json_t *read_members(struct henge_admin *admin, const struct henge_view *view,
                             const json_t *request) {
     const char *where = json_text(request, "where", NULL);
@@ -199,13 +216,15 @@ static json_t *read_members(struct henge_admin *admin, const struct henge_view *
         ring_report_kept_keys(json_object_get(document, "former"), view,
                               admin->options->config.ring_removal_delay_ms);
     }
+    members_explain(json_object_get(document, "members"), view);
+    members_explain(json_object_get(document, "former"), view);
     return document;
 }
 
 /* How long ago the last event was: agreement takes some seconds after a change. */
 static void unchanged_put(json_t *document, const struct event_history *history) {
     const uint64_t now_ms = time_now_ms();
-    if (history->count > 0) {
+    if (history->last_ms != 0) {
         const uint64_t last_ms = history->last_ms;
         json_put_u64(document, "unchanged_ms", now_ms > last_ms ? now_ms - last_ms : 0);
     }
@@ -245,12 +264,15 @@ static void info_amend(struct henge_admin *admin, const json_t *request, json_t 
         return;
     }
     admin_hooks.amend_info(admin, request, reply);
+    move_survey_amend(&admin->moves, admin->node, admin->reader, request, reply);
     if (admin->application != NULL) {
         json_put_text(reply, "application", program_invocation_short_name);
-        const struct topology_standing standing = admin_hooks.standing(admin);
-        application_put_condition(admin->application, standing.problem, standing.awaits_owners,
-                                  reply);
+        application_put_condition(admin->application, admin_hooks.standing(admin), reply);
     }
+}
+
+static json_t *move_report(struct henge_admin *admin, uint64_t, const json_t *) {
+    return move_report_json(admin->node);
 }
 
 /* Under a managed topology, replicas and loads would be wrong if they came from the defaults. */
@@ -343,6 +365,19 @@ static json_t *read_lookup(struct henge_admin *admin, const struct henge_view *v
     return document;
 }
 
+/* Returns the name of a dead member that has lost its place in the ring, or NULL. */
+static const char *absent_owner(const struct henge_admin *admin, const struct henge_view *view) {
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    for (size_t i = 0; i < admin->former.count; i++) {
+        const struct former_member *member = &admin->former.members[i];
+        if (strcmp(member->status, "DEAD") == 0 && !member->is_unlisted && !member->owns_nothing &&
+            henge_ring_slot_of(ring, member->name) == HENGE_NO_SLOT) {
+            return member->name;
+        }
+    }
+    return NULL;
+}
+
 static json_t *read_ring(struct henge_admin *admin, const struct henge_view *view,
                          const json_t *request) {
     enum henge_status status = HENGE_OK;
@@ -354,7 +389,7 @@ static json_t *read_ring(struct henge_admin *admin, const struct henge_view *vie
     json_t *document = json_ring(view, json_flag(request, "ranges"), &status);
     if (status == HENGE_OK && !lacks_roster(admin, view) &&
         ring_report_load(document, view, replicas_of(admin, view, RING_LOAD_REPLICAS),
-                         admin->roster.weights) != HENGE_OK) {
+                         admin->roster.weights, absent_owner(admin, view)) != HENGE_OK) {
         json_decref(document);
         return failed("ring", HENGE_NO_MEMORY);
     }
@@ -394,9 +429,9 @@ static json_t *read_events(struct henge_admin *admin, const struct henge_view *v
         asked >= 0 && (uint64_t)asked < history->count ? history->count - (size_t)asked : 0;
     json_t *list = json_array();
     for (size_t i = 0, offset = 0; i < history->count; i++) {
-        const struct henge_event event = event_history_read(history, &offset);
+        const struct history_entry entry = event_history_read(history, &offset);
         if (i >= first) {
-            (void)json_array_append_new(list, json_event(&event));
+            (void)json_array_append_new(list, history_entry_json(&entry));
         }
     }
     json_put(document, "events", list);

@@ -10,9 +10,11 @@
 #include "admin/events/former_members.h"
 #include "admin/events/handlers.h"
 #include "admin/events/known_members.h"
+#include "admin/events/member_updates.h"
 #include "admin/requests/application.h"
 #include "admin/requests/gossip_stop.h"
 #include "admin/requests/hooks.h"
+#include "admin/requests/move_survey.h"
 #include "admin/requests/reload.h"
 #include "admin/requests/remote.h"
 #include "admin/support/web_page.h"
@@ -29,10 +31,12 @@ struct henge_admin {
     struct henge_messenger *messenger; /* NULL: it could not be created */
     uint64_t messages_due_ms;
     struct remote remote;
+    struct move_survey moves;
     struct gossip_stop gossip_stop;
     struct admin_replication *replication; /* belongs to admin_hooks */
     struct roster_facts roster;            /* for the request that is being answered */
     struct event_history history;
+    struct member_updates updates;
     struct event_log event_log;
     struct former_members former;
     struct known_members known;

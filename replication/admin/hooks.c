@@ -259,6 +259,7 @@ static struct roster_facts roster(struct henge_admin *admin, bool needs_weights)
 static struct topology_standing standing(const struct henge_admin *admin) {
     const struct own_topology *own = &admin->replication->topology;
     return (struct topology_standing){.problem = own_topology_problem(own),
+                                      .remedy = own_topology_remedy(own),
                                       .awaits_owners = own->awaits_owners};
 }
 

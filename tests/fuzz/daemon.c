@@ -50,6 +50,7 @@ void worker_maintain(struct worker *worker) {
 static void daemon_end(struct henge_admin *daemon) {
     background_join_end(&context.join);
     remote_close(&daemon->remote);
+    move_survey_close(&daemon->moves);
     admin_hooks.close(daemon);
     gossip_stop_close(&daemon->gossip_stop);
     henge_messenger_destroy(daemon->messenger);

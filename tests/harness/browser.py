@@ -55,6 +55,10 @@ class Browser:
     def run(self, script: str, *arguments: object) -> Any:
         return self.ask("/execute/sync", {"script": script, "args": arguments})
 
+    def run_on_every_page(self, script: str) -> None:
+        self.ask("/goog/cdp/execute", {"cmd": "Page.addScriptToEvaluateOnNewDocument",
+                                       "params": {"source": script}})
+
     def set(self, command: str, **parameters: object) -> None:
         self.ask("/goog/cdp/execute", {"cmd": "Emulation." + command, "params": parameters})
 
@@ -71,11 +75,12 @@ class Browser:
 
     def members(self) -> list[dict[str, str]]:
         """The rows of the status page's member table. A cell's key is its column's name, and the
-        status cell also has "status", "flags" and "note"."""
+        status cell also has "status", "color", "flags" and "note"."""
         return list(self.run("""return [...document.querySelectorAll('#members tr')].map(row => ({
             ...Object.fromEntries(
                 [...row.cells].map(cell => [cell.classList[0], cell.textContent])),
             status: row.querySelector('.status').textContent,
+            color: row.querySelector('.status').classList[1] ?? '',
             note: row.querySelector('.note').textContent,
             flags: [...row.querySelectorAll('.flag')].map(flag => flag.textContent).join()}))"""))
 

@@ -99,7 +99,16 @@ henge_integration_test(imported_peers TIER ci SANITIZED long SCRIPT imported_pee
 henge_integration_test(explain TIER ci SANITIZED long
     SCRIPT explain.py ARGUMENTS $<TARGET_FILE:ring_installer>)
 henge_waits(5 http_clients handlers explain)
-henge_integration_test(web_page TIER ci SANITIZED long SCRIPT web_page.py)
+set(page_stores "")
+if(TARGET example_quorum)
+    list(APPEND page_stores --store $<TARGET_FILE:example_quorum>)
+endif()
+if(TARGET example_kv)
+    list(APPEND page_stores --kv $<TARGET_FILE:example_kv>)
+endif()
+henge_integration_test(web_page TIER ci SANITIZED long TIMEOUT 900
+    SCRIPT web_page.py ARGUMENTS ${page_stores})
+henge_waits(40 web_page)
 henge_integration_test(top TIER ci SANITIZED long SCRIPT top.py)
 if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     foreach(page ring performance operating/daemon operating/configuration)
@@ -196,7 +205,7 @@ set_property(TEST demo APPEND PROPERTY ENVIRONMENT "HENGE_DEMO_BIN=${PROJECT_BIN
 if(TARGET example_kv)
     set_property(TEST demo APPEND PROPERTY ENVIRONMENT "HENGE_DEMO_KV=$<TARGET_FILE:example_kv>")
 endif()
-henge_waits(5 readme find_daemon link_local demo http keys remote top web_page)
+henge_waits(5 readme find_daemon link_local demo http keys remote top)
 henge_waits(40 test_stall test_stall_epoll)
 
 # Fifty daemons need the whole machine, so no other test runs beside them.

@@ -71,14 +71,17 @@ def documents():
     topology = {"is_managed": True, "is_settled": True, "epoch": 9, "replicas": 3, "down": 1,
                 "members_count": len(NAMES), "catching_up": 0, "store": "ok", "coordinator": "kv-0"}
     members = [{"name": name, "zone": zone_of(name), "status": "ALIVE", "ring_state": "active",
-                "address": "192.0.2.1:7946", "role": "", "metadata": {}, "rtt_us": 200}
+                "address": "192.0.2.1:7946", "role": "", "metadata": {}, "rtt_us": 200,
+                "attention": "ok", "problems": []}
                for name in NAMES if name != DOWN]
     roster = [{"name": name, "zone": zone_of(name), "status": "DOWN" if name == DOWN else "UP",
-               "presence": "recorded", "weight": 1, "next_weight": 1} for name in NAMES]
+               "state": "down" if name == DOWN else "up",
+               "attention": "critical" if name == DOWN else "ok"} for name in NAMES]
     ring = [{"name": name, "zone": zone_of(name), "share": 0.001, "replica_share": 0.003}
             for name in NAMES]
-    return {"info": {"name": "kv-0", "members_alive": len(members), "ring_fingerprint": "0" * 16,
-                     "conditions": [], "topology": topology, "view_number": 1},
+    return {"overview": {"name": "kv-0", "members_alive": len(members), "level": "OK",
+                         "ring_fingerprint": "0" * 16, "conditions": [], "findings": [],
+                         "topology": topology, "view_number": 1, "time_ms": 1000 * time.time()},
             "members": {"members": members}, "ring": {"members": ring}, "load": load(),
             "circle": {"members": NAMES, "parts": list(range(len(NAMES)))},
             "topology": topology | {"members": roster}, "topology/history": {"history": []},

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""The page of `henged --http` in a real browser: what it shows of five daemons, one of which is killed.
+"""The status page in a real browser: what it shows of six daemons, one of which is killed.
 
-    web_page.py [--crowd PROGRAM | --kv PROGRAM] [DIRECTORY]
+    web_page.py [--crowd PROGRAM] [--store PROGRAM] [--kv PROGRAM [--failures]] [DIRECTORY]
 
-With --crowd (crowd.c) the cluster has 1000 members. With a directory it also saves pictures there: wide,
-on a phone, dark. With --kv (kv) it instead watches a storage cluster through a failure and a join,
-and then a made-up one of 1000 members.
+With --crowd (crowd.c) the cluster has 1000 members. The same browser then watches examples/quorum
+(--store, see store_page.py), and the load of kv (--kv). With --failures it only watches kv through a
+failure and a join, and then a made-up cluster of 1000 members. With a directory it saves pictures there.
 
 Exit codes: 0 passed, 1 failed, 77 there is no chromedriver.
 """
@@ -25,6 +25,7 @@ import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
 import many_members
+import store_page
 from tests.harness import browser as webdriver
 from tests.harness.skipping import require_programs
 from tests.harness.waiting import wait_for
@@ -35,10 +36,12 @@ MARKUP = "<script>document.title='harm'</script><img src=x onerror=document.titl
 
 parser = argparse.ArgumentParser()
 parser.add_argument("--crowd")
+parser.add_argument("--store")
 parser.add_argument("--kv")
+parser.add_argument("--failures", action="store_true")
 parser.add_argument("pictures", nargs="?")
 OPTIONS = parser.parse_args()
-MEMBERS = 1000 if OPTIONS.crowd else 5
+MEMBERS = 1000 if OPTIONS.crowd else 6
 
 
 def until(what, condition):
@@ -49,7 +52,7 @@ def until(what, condition):
 class Browser(webdriver.Browser):
     def picture(self, name):
         if OPTIONS.pictures:
-            self.save(os.path.join(OPTIONS.pictures, f"{name}-{MEMBERS}.png"), MEMBERS == 5)
+            self.save(os.path.join(OPTIONS.pictures, f"{name}-{MEMBERS}.png"), MEMBERS == 6)
 
 
 def henge(*arguments):
@@ -76,7 +79,8 @@ def check(browser, cluster):
     wide = browser.run("return document.documentElement.scrollWidth")
     assert wide <= 390, f"the page is {wide} pixels wide on a phone of 390"
     browser.picture("phone")
-    browser.set("clearDeviceMetricsOverride")
+    browser.set("setEmulatedMedia", features=[])
+    browser.resize(1280, 900)
 
     henge("-s", cluster + "/n2.sock", "set-meta", "note=" + MARKUP)
     browser.type("search", "script")
@@ -87,11 +91,15 @@ def check(browser, cluster):
         os.kill(int(pid.read()), signal.SIGKILL)
     until("the death of n3", lambda: "n3 was declared dead: " in browser.text("events"))
     until("its condition", lambda: "members_down (warning)" in browser.text("findings"))
-    row = r"n3\s+DEAD\s.*\d:\d\d:\d\d.* ago\)\s+(did not answer|.*declared)"
-    until("when and why it died", lambda: re.search(row, browser.text("former")))
+    row = r"^DEAD \[bad\] down for \d+ (s|min), since .*\d:\d\d:\d\d.*: (did not answer|declared)"
+    until("when and why it died", lambda: re.search(row, store_page.status_of(browser, "n3")))
     until("what to do about it", lambda: "henge evict n3" in browser.text("findings"))
     browser.picture("dead")
     until("a ring without it", lambda: browser.run("return seen.circle.members.length") == MEMBERS - 1)
+    if not OPTIONS.crowd:
+        advice = "n3 is down, so restart or evict it before you change any weights"
+        until("no advice to even out the zones", lambda: advice in browser.text("balance"))
+        until("the same in the command", lambda: advice in " ".join(henge("-s", cluster + "/n1.sock", "status").split()))
     assert not browser.run("return document.getElementById('load').checkVisibility()"), "there is no storage"
     assert browser.run("return document.title") == "n1 · henge", "markup in metadata was run"
 
@@ -236,6 +244,30 @@ def check_storage(browser, directory):
     check_many_members(browser)
 
 
+def check_load(browser, directory):
+    from replication.tests.harness.kv import KvCluster, Load
+    with KvCluster(OPTIONS.kv, directory, controlled=True, HTTP=0) as cluster:
+        first, second, third = cluster.members
+        load = Load(first, pause_s=0.05)
+        browser.open(first.await_line("page")[1])
+        browser.resize(1280, 900)
+        until("three members that are up", lambda: has_statuses(browser, "up", "up", "up"))
+        store_page.expect(r"reads/s\s+(0\.)?[1-9].*\s+writes/s\s+(0\.)?[1-9]", browser.text, "throughput")
+        store_page.expect(r"read p99\s+[\d.]+ m?s\s+write p99\s+[\d.]+ m?s", browser.text, "latency")
+        store_page.expect(r"(?s)stored\s+[\d.]+ [KMG]iB.*keys\s+~?[1-9]", browser.text, "capacity")
+        until("a line in each chart", lambda: browser.run(
+            "return ['#capacity-chart .stored', '#throughput-chart .write', '#latency-chart .write']"
+            ".every(line => document.querySelector(line)?.getAttribute('d'))"))
+        until("the load of each member", lambda: all("free" in row["disk"] for row in browser.members()))
+        load.finish()
+        browser.picture("load")
+        browser.run("document.getElementById('details').click()")
+        store_page.check_phone(browser, third.name, third.address)
+        assert "henge." not in browser.text("members") and "henge" not in browser.text("events")
+        assert second.henge("set-health", "failing").returncode == 0
+        store_page.expect(r", failing \[bad\]", store_page.status_of, browser, second.name)
+
+
 def large_up(cluster, cleanup):
     """n1, n2 and n3 among the nodes of the crowd."""
     def start(words, **more):
@@ -252,6 +284,18 @@ def large_up(cluster, cleanup):
             assert daemon.stdout.readline() == "ready\n", f"{name} does not start"
 
 
+def check_daemons(browser, cluster):
+    with contextlib.ExitStack() as cleanup:
+        if OPTIONS.crowd:
+            large_up(cluster, cleanup)
+        else:
+            cleanup.callback(henge, "cluster", "down", "--dir", cluster)
+            henge("cluster", "up", "-n", str(MEMBERS), "--dir", cluster, "--", "--http", "0")
+        with open(cluster + "/n1.log") as log:
+            browser.open(re.search(r"http://\S+/", log.read())[0])
+        check(browser, cluster)
+
+
 def main():
     require_programs("chromedriver")
     # A thousand nodes in one process exceed the usual soft limit of 1,024 descriptors.
@@ -260,19 +304,15 @@ def main():
     cluster = tempfile.mkdtemp(prefix="henge-web.")
     with contextlib.ExitStack() as cleanup:
         cleanup.callback(shutil.rmtree, cluster, ignore_errors=True)
-        if OPTIONS.kv:
-            check_storage(cleanup.enter_context(contextlib.closing(Browser())), cluster)
-            return
-        if OPTIONS.crowd:
-            large_up(cluster, cleanup)
-        else:
-            cleanup.callback(henge, "cluster", "down", "--dir", cluster)
-            henge("cluster", "up", "-n", "5", "--dir", cluster, "--", "--http", "0")
-        with open(cluster + "/n1.log") as log:
-            url = re.search(r"http://\S+/", log.read())[0]
         browser = cleanup.enter_context(contextlib.closing(Browser()))
-        browser.open(url)
-        check(browser, cluster)
+        if OPTIONS.failures:
+            check_storage(browser, cluster)
+            return
+        check_daemons(browser, tempfile.mkdtemp(dir=cluster))
+        if OPTIONS.store:
+            store_page.check_store(browser, OPTIONS.store, tempfile.mkdtemp(dir=cluster))
+        if OPTIONS.kv:
+            check_load(browser, tempfile.mkdtemp(dir=cluster))
 
 
 main()

@@ -13,6 +13,9 @@ static const unsigned char page_js[] = {
 static const unsigned char members_js[] = {
 #embed "page/members.js"
 };
+static const unsigned char patch_js[] = {
+#embed "page/patch.js"
+};
 static const unsigned char load_js[] = {
 #embed "page/load.js"
 };
@@ -25,6 +28,7 @@ const struct page_file page_files[] = {
     PAGE_FILE("/page.css", "text/css", page_css),
     PAGE_FILE("/page.js", "text/javascript", page_js),
     PAGE_FILE("/members.js", "text/javascript", members_js),
+    PAGE_FILE("/patch.js", "text/javascript", patch_js),
     PAGE_FILE("/load.js", "text/javascript", load_js),
     {0},
 };

@@ -1,5 +1,6 @@
 /* routes.c - see routes.h. */
 #include "tools/http/routes.h"
+#include "admin/common/clock.h"
 #include "admin/common/health.h"
 #include "admin/common/json_tools.h"
 #include "admin/control/client.h"
@@ -205,6 +206,30 @@ static struct answer status_answer(const struct site *site, const struct query *
     return answer;
 }
 
+/* The page asks every two seconds, so this has the conclusions of status_answer without the cost of
+ * its lists. The time lets it show ages whatever the browser's clock says. */
+static struct answer overview_answer(const struct site *site, const struct query *query) {
+    static const char *const conclusions[] = {"level", "findings", "transfers"};
+    struct reason reason = {""};
+    json_t *request = request_of("info");
+    (void)query;
+    json_put_bool(request, "with_moves", true);
+    json_t *info = ask(site, request, &reason);
+    if (!json_flag(info, "ok")) {
+        const struct answer answer =
+            error_answer(HTTP_UNAVAILABLE, json_text(info, "error", reason.text));
+        json_decref(info);
+        return answer;
+    }
+    json_t *status = health_document(info, NULL, NULL);
+    for (size_t i = 0; i < sizeof(conclusions) / sizeof(conclusions[0]); i++) {
+        json_put(info, conclusions[i], json_incref(json_object_get(status, conclusions[i])));
+    }
+    json_decref(status);
+    json_put_u64(info, "time_ms", time_now_ms());
+    return json_answer(HTTP_OK, info);
+}
+
 static struct answer history_answer(const struct site *site, const struct query *query) {
     (void)query;
     return json_answer(HTTP_OK, history_json(site->history));
@@ -271,6 +296,7 @@ static const struct route {
 } routes[] = {
     {"/api/status", status_answer},
     {"/api/info", info_answer},
+    {"/api/overview", overview_answer},
     {"/api/members", members_answer},
     {"/api/ring", ring_answer},
     {"/api/ring/saved", download_answer},

@@ -2,6 +2,7 @@
  *
  *     /                       the page; its files are in page/
  *     /api/status, info, members, ring        as `henge status --json` and so on
+ *     /api/overview                           info, with the conclusions of status
  *     /api/topology, topology/history         as `henge topology show --json` and `history --json`
  *     /api/topology/ok-to-stop?members=A,B&zones=Z&ticket=T   see admin/requests/stop_request.h
  *     /api/load                               with history: replication/admin/load/load_survey.h

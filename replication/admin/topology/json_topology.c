@@ -55,6 +55,7 @@ static json_t *member_json(const struct henge_roster_member *member) {
     json_put_u64(object, "lag_seconds", member->lag_seconds);
     json_put_u64(object, "lag_keys", member->lag_keys);
     json_put_text(object, "notes", topology_member_notes(object, notes));
+    topology_member_put_state(object);
     return object;
 }
 

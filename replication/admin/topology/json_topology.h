@@ -20,7 +20,7 @@ json_t *json_topology(struct henge_topology *topology);
 
 /* {"name","zone","tokens_of","weight","next_weight","owns_keys","status","status_epoch",
  *  "is_empty","is_lost","is_fetching","progress","presence","is_in_other_zone","fetched_bytes",
- *  "lag_seconds","lag_keys","notes"},
+ *  "lag_seconds","lag_keys","notes","state","attention"},
  * or NULL if the roster has no such member. */
 json_t *json_topology_member(struct henge_topology *topology, const char *name);
 

@@ -167,6 +167,15 @@ const char *own_topology_problem(const struct own_topology *own) {
     return own->is_behind ? "it is marked down or has not caught up yet" : NULL;
 }
 
+const char *own_topology_remedy(const struct own_topology *own) {
+    if (own->is_stalled) {
+        return "check the application's log and its disk, and restart it if it has stopped";
+    }
+    return own->awaits_owners
+               ? "start the other owners; 'henge topology show' lists those that are down"
+               : "wait for it; 'henge topology show' has its progress, and any step that is needed";
+}
+
 static json_t *standing_read(struct own_topology *own, uint64_t client, const json_t *request) {
     (void)client;
     (void)request;

@@ -55,7 +55,9 @@ json_t *own_topology_run(struct own_topology *own, topology_function *function, 
 json_t *own_topology_summary(struct own_topology *own, bool is_managed);
 /* Returns why the application is not ready, as of the last summary or recheck, or NULL. */
 const char *own_topology_problem(const struct own_topology *own);
-/* Refreshes that without a summary. Outside any section. */
+/* Returns what to do about that problem. */
+const char *own_topology_remedy(const struct own_topology *own);
+/* Refreshes both without a summary. Outside any section. */
 void own_topology_recheck(struct own_topology *own);
 /* Sets own->replicas, once the topology has an epoch. Outside any section. */
 void own_topology_learn_replicas(struct own_topology *own);

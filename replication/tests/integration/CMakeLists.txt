@@ -37,7 +37,7 @@ endif()
 henge_integration_test(topology_commands TIER ci SANITIZED long SCRIPT topology_commands.py)
 henge_waits(30 topology_commands)
 henge_integration_test(web_page_storage TIER long
-    SCRIPT ${runtime_sources}/web_page.py ARGUMENTS --kv $<TARGET_FILE:example_kv>)
+    SCRIPT ${runtime_sources}/web_page.py ARGUMENTS --failures --kv $<TARGET_FILE:example_kv>)
 henge_waits(5 web_page_storage)
 henge_integration_test(bench_store_scenarios TIER long SCRIPT bench_store.sh)
 add_dependencies(integration_tests bench_topology bench_failover bench_store) # henge bench runs them

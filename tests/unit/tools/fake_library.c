@@ -176,6 +176,14 @@ uint32_t henge_view_self(const struct henge_view *view) {
     return fake.members[0].slot;
 }
 
+uint64_t henge_ring_hash(const void *key, size_t key_bytes) {
+    uint64_t hash = 0;
+    for (size_t i = 0; i < key_bytes; i++) {
+        hash = (hash + ((const uint8_t *)key)[i]) * 1000003 % UINT32_MAX;
+    }
+    return hash;
+}
+
 uint64_t henge_ring_version(const struct henge_ring *ring) {
     (void)ring;
     return 7;

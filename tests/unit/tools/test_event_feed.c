@@ -35,6 +35,7 @@ static void setup(void) {
 
 static void teardown(void) {
     control_server_close(daemon_.server);
+    member_updates_clear(&daemon_.updates);
     rmdir(directory);
 }
 
@@ -43,6 +44,8 @@ TestSuite(event_feed, .init = setup, .fini = teardown);
 static void member_add(const char *name, enum henge_member_status status) {
     fake.members[fake.members_count] = (struct henge_member){.name = name,
                                                              .zone = "a",
+                                                             .region = "",
+                                                             .role = "",
                                                              .slot = (uint32_t)fake.members_count,
                                                              .status = status,
                                                              .last_seen_ms = 2400};
@@ -104,4 +107,39 @@ Test(event_feed, after_lost_events_the_list_follows_the_view) {
     cr_assert_eq(daemon_.former.count, 1);
     feed((struct henge_event){.type = HENGE_RESYNC, .lost = 7, .by = HENGE_NO_SLOT}, "");
     expect_former("n3", "DEAD", "unknown: its event was lost");
+}
+
+/* Feeds an update of n2, and returns what the history says about it, or "not kept". */
+static const char *updated(void) {
+    static char text[128];
+    const size_t count = daemon_.history.count;
+    size_t offset = daemon_.history.used_bytes;
+    feed((struct henge_event){.type = HENGE_MEMBER_UPDATED, .by = HENGE_NO_SLOT}, "n2");
+    if (daemon_.history.count == count) {
+        return "not kept";
+    }
+    const struct history_entry entry = event_history_read(&daemon_.history, &offset);
+    json_t *event = history_entry_json(&entry);
+    snprintf(text, sizeof(text), "%s", json_text(event, "change", ""));
+    json_decref(event);
+    return text;
+}
+
+Test(event_feed, the_history_says_what_an_update_changed_and_omits_internal_ones) {
+    struct henge_member *member = &fake.members[0];
+    member_add("n2", HENGE_ALIVE);
+    member->ring_state = HENGE_RING_ACTIVE;
+    feed((struct henge_event){.type = HENGE_MEMBER_JOINED, .by = HENGE_NO_SLOT}, "n2");
+    cr_expect_str_eq(updated(), "", "without henge's metadata, it cannot be about that");
+    member->metadata_count = 1;
+    fake.metadata_key = "henge.store.00";
+    fake.metadata_value = "1";
+    daemon_.history.last_ms = 0;
+    cr_expect_str_eq(updated(), "not kept");
+    cr_expect_eq(daemon_.history.last_ms, 1000, "the cluster has still changed");
+    member->ring_state = HENGE_RING_DRAINING;
+    member->weight = 2;
+    cr_expect_str_eq(updated(), "began draining, changed its weight to 2");
+    fake.metadata_key = "rack";
+    cr_expect_str_eq(updated(), "changed its metadata");
 }

@@ -20,12 +20,12 @@ Test(event_history, the_last_events_are_read_back_in_order) {
     size_t offset = 0;
     for (size_t number = 0; number < ADDED; number++) {
         event_fill(&event, number);
-        event_history_add(&history, &event);
+        event_history_add(&history, &(struct history_entry){.event = event});
         cr_assert_eq(history.count, number < HISTORY_EVENTS ? number + 1 : HISTORY_EVENTS);
         cr_assert_eq(history.last_ms, event.time_ms);
     }
     for (size_t number = ADDED - HISTORY_EVENTS; number < ADDED; number++) {
-        const struct henge_event kept = event_history_read(&history, &offset);
+        const struct henge_event kept = event_history_read(&history, &offset).event;
         event_fill(&event, number);
         cr_assert(kept.type == event.type && kept.number == event.number, "event %zu", number);
         cr_assert(kept.generation == event.generation && kept.lost == event.lost);
@@ -41,6 +41,6 @@ Test(event_history, a_usual_event_takes_less_than_half_its_size) {
                                               .name = "cache-17",
                                               .address = {{10, 0, 3, 17}, 7946, 4, 0},
                                               .generation = 1798259384000};
-    event_history_add(&history, &joined);
+    event_history_add(&history, &(struct history_entry){.event = joined});
     cr_assert_lt(history.used_bytes, sizeof(joined) / 2);
 }

@@ -78,9 +78,9 @@ json_t *command_ask_to_create(json_t *request, unsigned timeout_ms, bool may_exi
     "Exit codes: 0 initialized, 3 it already exists (0 with --if-not-exists), 1 failure, 2 usage " \
     "error. With --json, the field \"already_exists\" tells the first two apart."
 
-/* status.c: asks for all that admin/common/health.h judges, and returns its document. NULL after an
- * error message. */
-json_t *health_ask(bool with_ring, unsigned timeout_ms);
+/* status.c: asks for all that admin/common/health.h judges, and returns its document. The
+ * details are the ring and the progress of joins and drains. NULL after an error message. */
+json_t *health_ask(bool with_details, unsigned timeout_ms);
 
 /* ok_to_stop.c: repeats a "topology ok-to-stop" request until the members have been asked, and
  * returns the final reply. NULL after an error message. */

@@ -37,8 +37,15 @@ void show_event(const json_t *event, FILE *out) {
     } else {
         /* The reason "left" would only repeat the type "member-left". */
         const bool adds_detail = reason[0] != '\0' && strstr(type, reason) == NULL;
-        fprintf(out, "  %s  %s", json_text(event, "name", "?"),
-                adds_detail ? reason : json_text(event, "address", "?"));
+        const char *change = json_text(event, "change", NULL);
+        fprintf(out, "  %s  ", json_text(event, "name", "?"));
+        if (adds_detail && change != NULL) {
+            fprintf(out, "%s, ", reason);
+        }
+        fputs(change != NULL ? change
+              : adds_detail  ? reason
+                             : json_text(event, "address", "?"),
+              out);
     }
     fputc('\n', out);
 }
@@ -130,8 +137,9 @@ int verb_events(int argc, char **argv) {
     static const struct argp argp = {
         .options = list,
         .parser = events_parse,
-        .doc = "Prints the last 1024 events, one per line. With --follow, streams new events "
-               "instead, and exits with status 1 when the daemon exits.",
+        .doc =
+            "Prints the last 1024 events, one per line, except updates of henge's own metadata. "
+            "With --follow, streams all new events instead, and exits with status 1 when the daemon exits.",
         .children = common_options_child};
     bool with_follow = false;
     command_parse(&argp, argc, argv, &with_follow);

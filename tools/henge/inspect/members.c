@@ -1,6 +1,7 @@
 /* members.c - `henge members`: who is in the cluster, and who has gone. */
 #include "admin/common/clock.h"
 #include "admin/common/json_tools.h"
+#include "admin/common/member_words.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/table.h"
@@ -160,17 +161,6 @@ static void member_cells(struct table *table, const json_t *member, const char *
     table_cell(table, "%s", seen_text(member, strcmp(name, self) == 0, seen));
 }
 
-static const char *health_text(const json_t *member) {
-    if (json_flag(member, "is_unreachable")) {
-        return "unreachable";
-    }
-    if (json_is_false(json_object_get(member, "is_serving"))) {
-        return "not serving";
-    }
-    const char *said = json_text(member, "health_state", "healthy");
-    return strcmp(said, "healthy") == 0 && json_flag(member, "is_found_slow") ? "found slow" : said;
-}
-
 static const char *version_text(const json_t *member) {
     const char *version = json_text(member, "henge_version", "");
     return version[0] != '\0' ? version : "older";
@@ -183,16 +173,11 @@ struct further_columns {
     bool has_metadata;
 };
 
-/* henge's own metadata means nothing to an operator, so only --json and `henge explain` show it. */
-static bool is_internal_key(const char *key) {
-    return strncmp(key, "henge.", strlen("henge.")) == 0;
-}
-
 static bool has_application_metadata(const json_t *member) {
     const char *key;
     json_t *value;
     json_object_foreach(json_object_get(member, "metadata"), key, value) {
-        if (!is_internal_key(key)) {
+        if (!metadata_key_is_internal(key)) {
             return true;
         }
     }
@@ -207,7 +192,7 @@ static struct further_columns further_columns_of(const json_t *members) {
     json_array_foreach(members, index, member) {
         if (is_status(member, "ALIVE") || is_status(member, "SUSPECT")) {
             first = first != NULL ? first : version_text(member);
-            columns.has_health |= strcmp(health_text(member), "healthy") != 0;
+            columns.has_health |= strcmp(member_health_text(member), "healthy") != 0;
             columns.has_version |= strcmp(version_text(member), first) != 0;
             columns.has_metadata |= has_application_metadata(member);
         }
@@ -258,7 +243,7 @@ static void metadata_cell(struct table *table, const json_t *member, size_t byte
         const char *key;
         json_t *value;
         json_object_foreach(json_object_get(member, "metadata"), key, value) {
-            if (is_internal_key(key)) {
+            if (metadata_key_is_internal(key)) {
                 continue;
             }
             fputs(ftell(out) > 0 ? "," : "", out);
@@ -283,7 +268,7 @@ static void metadata_cell(struct table *table, const json_t *member, size_t byte
 static void further_cells(struct table *table, const json_t *member, struct further_columns columns,
                           size_t metadata_bytes) {
     if (columns.has_health) {
-        table_cell(table, "%s", health_text(member));
+        table_cell(table, "%s", member_health_text(member));
     }
     if (columns.has_version) {
         table_cell(table, "%s", version_text(member));
@@ -307,7 +292,7 @@ static int by_trouble(const void *a, const void *b) {
     for (int i = 0; i < 2; i++) {
         calm[i] = is_status(*members[i], "ALIVE") &&
                   strcmp(json_text(*members[i], "ring_state", "active"), "active") == 0 &&
-                  strcmp(health_text(*members[i]), "healthy") == 0;
+                  strcmp(member_health_text(*members[i]), "healthy") == 0;
     }
     return calm[0] != calm[1] ? calm[0] - calm[1] : by_name(a, b);
 }

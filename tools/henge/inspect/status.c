@@ -1,4 +1,5 @@
 /* status.c - `henge status`: the cluster on one screen, and what is wrong with it. */
+#include "admin/common/clock.h"
 #include "admin/common/health.h"
 #include "admin/common/json_tools.h"
 #include "admin/common/quantities.h"
@@ -12,6 +13,7 @@
 #include <string.h>
 
 enum { ZONES_SHOWN = 6, NAMES_SHOWN = 3 };
+enum { MOVES_POLL_MS = 50, MOVES_POLLS = 50 };
 
 static void self_print(const json_t *self, FILE *out) {
     const char *zone = json_text(self, "zone", "");
@@ -76,31 +78,18 @@ static void draining_print(const json_t *names, FILE *out) {
     fputs("; unready while draining ('henge activate' there would cancel it)\n", out);
 }
 
-static void transfers_print(const json_t *document, FILE *out) {
-    const json_t *transfers = json_object_get(document, "transfers");
-    const int64_t incomplete = json_number(transfers, "members_incomplete", 0);
+static void transfers_print(const json_t *transfers, FILE *out) {
+    size_t index;
+    const json_t *move;
     if (!json_is_object(transfers)) {
         return;
     }
     label_print("transfers", out);
-    if (json_find_named(json_object_get(document, "conditions"), "data_not_initialized") != NULL) {
-        fputs("not initialized\n", out);
-        return;
+    (void)wrapped_print(json_text(transfers, "text", "?"), out);
+    json_array_foreach(json_object_get(transfers, "moves"), index, move) {
+        label_print("", out);
+        (void)wrapped_print(json_text(move, "text", "?"), out);
     }
-    const int64_t joining = json_number(transfers, "members_joining", 0);
-    if (incomplete == 0 && joining > 0) {
-        fprintf(out, "%" PRId64 " %s still joining\n", joining,
-                joining == 1 ? "member is" : "members are");
-        return;
-    }
-    if (incomplete == 0) {
-        fputs("every live owner has its data\n", out);
-        return;
-    }
-    fprintf(out, "%" PRId64 " owner%s incomplete; %" PRId64 "%% done; waiting for %s%s\n",
-            incomplete, incomplete == 1 ? "" : "s", json_number(transfers, "progress_percent", 0),
-            json_text(transfers, "waiting_for", "?"),
-            json_flag(transfers, "is_blocked") ? " (blocked)" : "");
 }
 
 static void copying_print(const json_t *document, FILE *out) {
@@ -261,7 +250,7 @@ void show_status(const json_t *document, FILE *out) {
     replicas_print(json_object_get(document, "ring"), out);
     majority_print(json_object_get(document, "self"), out);
     draining_print(json_object_get(document, "draining"), out);
-    transfers_print(document, out);
+    transfers_print(json_object_get(document, "transfers"), out);
     copying_print(document, out);
     (void)show_topology_summary(json_object_get(document, "topology"), out);
     versions_print(document, out);
@@ -269,20 +258,30 @@ void show_status(const json_t *document, FILE *out) {
     findings_print(document, out);
 }
 
-json_t *health_ask(bool with_ring, unsigned timeout_ms) {
-    static const char *const verbs[] = {"info", "members", "ring"};
-    enum { INFO, MEMBERS, RING, REPLIES };
-    json_t *replies[REPLIES] = {NULL};
-    const int wanted = with_ring ? REPLIES : RING;
-    int count = 0;
-    do {
-        replies[count] = command_ask(command_request(verbs[count]), timeout_ms);
-    } while (replies[count] != NULL && ++count < wanted);
-    json_t *document =
-        count == wanted ? health_document(replies[INFO], replies[MEMBERS], replies[RING]) : NULL;
-    for (int i = 0; i < REPLIES; i++) {
-        json_decref(replies[i]);
+/* See admin/requests/move_survey.h. */
+static json_t *info_ask(bool with_moves, unsigned timeout_ms) {
+    for (int polls = 1;; polls++) {
+        json_t *request = command_request("info");
+        json_put_bool(request, "with_moves", with_moves);
+        json_t *info = command_ask(request, timeout_ms);
+        if (!json_flag(info, "transfers_is_pending") || polls == MOVES_POLLS) {
+            return info;
+        }
+        json_decref(info);
+        sleep_ms(MOVES_POLL_MS);
     }
+}
+
+json_t *health_ask(bool with_details, unsigned timeout_ms) {
+    json_t *info = info_ask(with_details, timeout_ms);
+    json_t *members = info != NULL ? command_ask(command_request("members"), timeout_ms) : NULL;
+    json_t *ring =
+        members != NULL && with_details ? command_ask(command_request("ring"), timeout_ms) : NULL;
+    json_t *document =
+        (with_details ? ring : members) != NULL ? health_document(info, members, ring) : NULL;
+    json_decref(info);
+    json_decref(members);
+    json_decref(ring);
     return document;
 }
 

@@ -97,11 +97,11 @@ function chartsDraw() {
   const all = history.samples.map(sample => Object.fromEntries(history.columns.map((column, index) => (
     [column, sample[index] === 'Infinity' ? BEYOND_US : sample[index]]))));
   for (const sample of all) sample.failed_per_s ||= null; // a line at zero would look like an alarm
-  const span = timeSpan(all[0]?.time_s ?? Date.now() / 1000, all.at(-1)?.time_s ?? Date.now() / 1000);
+  const span = timeSpan(all[0]?.time_s ?? seen.nowMs / 1000, all.at(-1)?.time_s ?? seen.nowMs / 1000);
   const isPartial = CHARTS.map(chart => chartDraw(chart, all.filter(sample => sample.time_s >= span[0]), history.period_ms / 1000, span))[0];
   const { reporting, members_count: count } = seen.load;
-  $('load-note').textContent = [reporting < count && `The totals cover the ${reporting} of ${count} members that report their load.`,
-    isPartial && 'Fewer members reported in the shaded periods.'].filter(Boolean).join(' ');
+  patch($('load-note'), [reporting < count && `The totals cover the ${reporting} of ${count} members that report their load.`,
+    isPartial && 'Fewer members reported in the shaded periods.'].filter(Boolean).join(' '));
 }
 
 // ---- totals and hot keys ----
@@ -121,12 +121,12 @@ function totalsDraw(load) {
 function hotKeysDraw(keys) {
   $('hot').hidden = keys.length === 0;
   $('hot-note').hidden = keys.every(key => 'key' in key);
-  $('hot-keys').replaceChildren(...keys.map(key => {
+  patch($('hot-keys'), ...keys.map(key => {
     const line = element('li');
     line.append('key' in key ? element('code', `"${key.key}"`) : element('span', 'A key', 'hidden-key'), ' on ', element('strong', key.member),
       `: ${countText(key.operations_per_s)} operations/s (${Math.round((100 * key.writes_per_s) / key.operations_per_s)}% writes), `
       + `${key.percent}% of that member's load`);
-    return line;
+    return keyed(`${key.member} ${key.key}`, line);
   }));
 }
 
@@ -149,7 +149,7 @@ async function loadRefresh() {
     }
   } catch (error) {
     $('load').classList.add('stale');
-    $('load-note').textContent = `Cannot refresh the load, so it is stale: ${error.message}`;
+    patch($('load-note'), `Cannot refresh the load, so it is stale: ${error.message}`);
   }
   setTimeout(loadRefresh, pause);
 }

@@ -1,71 +1,77 @@
-// The member table. Gossip, the topology's roster and the members' load each contribute columns, and a
-// row has the parts that know its member. page.js fetches them, and has the helpers.
+// The member table. Gossip, the former members, the roster and the load each contribute columns, and a
+// row has the parts that know its member. page.js fetches them, and has the helpers. The daemon decides
+// what state a member is in, and how much attention it needs (admin/common/member_words.h).
 'use strict';
 
 const ROWS_SHOWN = 100; // the browser takes half a second for the table of a thousand members
 const MANAGED_ROWS_SHOWN = 20; // other sections follow the table
 const FLAG_COLORS = { slow: 'bad', hot: 'warn', nearly_full: 'warn', full: 'bad' };
+const ATTENTION_COLORS = { critical: 'bad', warning: 'warn', moving: 'busy', ok: 'good', none: '' }; // most first
 
 let order = null; // { column, up }; without one, the members that need attention come first
 let isAllShown = false;
 
 const percent = share => (share === undefined ? '' : `${(100 * share).toFixed(share > 0 && share < 0.01 ? 3 : 1)}%`);
 const balanceText = ring => (ring?.peers === undefined ? '' : `${ring.primary_load.toFixed(2)}x / ${ring.replica_load.toFixed(2)}x`);
-const metadataText = row => Object.entries(row.gossip?.metadata ?? {}).filter(([key]) => key !== 'henge.topology' && key !== 'henge.replica')
+const metadataText = row => Object.entries(row.gossip?.metadata ?? {}).filter(([key]) => !key.startsWith('henge.'))
   .map(([key, value]) => `${key}=${value}`).join(' ');
 
 // ---- status ----
 
-function gossipStatus(member) {
-  const isPlain = (member.ring_state ?? 'active') === 'active' || member.status !== 'ALIVE';
-  return [isPlain ? member.status : `${member.status}, ${member.ring_state}`, { ALIVE: 'good', SUSPECT: 'warn' }[member.status] ?? 'bad'];
+const attentionRank = part => Object.keys(ATTENTION_COLORS).indexOf(part.attention);
+
+// The former members know why a member is gone, and still do when gossip has forgotten it.
+const recordOf = row => (['ALIVE', 'SUSPECT'].includes(row.gossip?.status) ? row.gossip : row.former ?? row.gossip);
+const isGone = row => row.former !== undefined && recordOf(row) === row.former;
+
+function gossipState(record) {
+  const state = [record.status, record.ring_state !== 'active' && record.ring_state].filter(Boolean).join(', ');
+  return seen.topology ? state.toLowerCase() : state;
 }
 
-// A word and its color. The record is frozen without its store, so "UP" alone does not prove much.
-function rosterStatus(member) {
-  if (member.weight + member.next_weight === 0) return ['out', ''];
-  if (member.status === 'DOWN') return ['down', 'bad'];
-  if (member.presence === 'gone') return ['unreachable', 'bad'];
-  if (member.presence === 'suspect') return ['suspected', 'warn'];
-  if (member.presence !== 'recorded') return ['not serving', 'bad'];
-  if (member.status === 'CATCHING_UP') return [member.is_empty ? 'refilling' : 'catching up', 'warn'];
-  if (member.lag_seconds > 0) return ['behind', 'warn'];
-  if (member.weight === 0) return ['joining', 'busy'];
-  return member.next_weight === 0 ? ['leaving', 'busy'] : ['up', 'good'];
-}
-
-function clusterStatus(row) {
-  if (row.roster) return rosterStatus(row.roster);
-  const [word, color] = gossipStatus(row.gossip ?? row.former);
-  return seen.topology ? [word.toLowerCase(), word === 'DEAD' || word === 'SUSPECT' ? color : ''] : [word, color];
-}
-
-// A member may be healthy for the cluster, although the node that serves this page cannot reach it.
+// Returns the words, their color and their rank. Under a managed topology the roster has the state.
 function statusOf(row) {
-  const [word, color] = clusterStatus(row);
-  return row.gossip?.is_unreachable && color !== 'bad' ? [`${word}, unreachable from this node`, 'warn'] : [word, color];
+  const record = recordOf(row);
+  const state = row.roster?.state ?? gossipState(record);
+  const problems = (record?.problems ?? []).filter(problem => problem !== state)
+    .map(problem => (problem === 'unreachable' ? 'unreachable from this node' : problem));
+  const role = row.roster ?? (seen.topology && record.attention === 'ok' ? { attention: 'none' } : record); // it stores nothing
+  const worst = problems.length > 0 && attentionRank(record) < attentionRank(role) ? record : role;
+  return [[state, ...problems].join(', '), ATTENTION_COLORS[worst.attention], attentionRank(worst)];
 }
 
 const flagText = flag => flag.replace('_', ' ');
 const flagsOf = row => (!row.load ? [] : row.load.has_data ? row.load.flags.map(flagText) : ['no report']);
 
-function notesOf(row, word) {
-  const notes = (row.roster?.notes ?? '').split(', ').filter(note => note !== word)
-    .map(note => (word === 'unreachable' && note === 'unreachable (not recorded)' ? 'not marked down yet' : note));
-  const since = row.former && `${row.former.status === 'DEAD' ? 'died' : 'left'} ${ageText(row.former.since_ms)}`;
-  return [...notes, since && row.former.reason ? `${since}: ${row.former.reason}` : since, ...row.load?.notes ?? []].filter(Boolean).join(', ');
+function departureText(former) {
+  const age = ageText(seen.nowMs - former.since_ms);
+  if (former.status !== 'DEAD') return `gone for ${age}: ${former.reason || 'reason unknown'}`;
+  const until = former.keeps_keys_until_ms;
+  const kept = until > seen.nowMs ? `at least ${timeText(until)}` : 'it returns or can be removed safely';
+  return `down for ${age}, since ${timeText(former.since_ms)}: ${former.reason || 'reason unknown'}${until ? `; it keeps its keys until ${kept}` : ''}`;
+}
+
+function notesOf(row) {
+  const state = row.roster?.state;
+  const notes = (row.roster?.notes ?? '').split(', ').filter(note => note !== state)
+    .map(note => (state === 'unreachable' && note === 'unreachable (not recorded)' ? 'not marked down yet' : note));
+  const move = seen.moves.find(each => each.name === row.name);
+  return [...notes, isGone(row) && departureText(row.former), move?.percent !== undefined && `${move.percent}% done`,
+    row.gossip?.data_percent < 100 && `has ${row.gossip.data_percent}% of its data`, ...row.load?.notes ?? []].filter(Boolean).join(', ');
 }
 
 function statusFill(cell, row) {
   const [word, color] = statusOf(row);
   cell.append(element('span', word, `status ${color}`));
   for (const flag of row.load?.flags ?? []) cell.append(element('span', flagText(flag), `flag ${FLAG_COLORS[flag] ?? ''}`));
-  cell.append(element('span', notesOf(row, word), 'note'));
+  cell.append(element('span', notesOf(row), 'note'));
 }
 
 // Flagged members precede those that are only down, because a zone's failure would bury them.
 function urgency(row) {
-  return row.load?.flags.length > 0 ? -1 : ['bad', 'warn', 'busy', 'good', ''].indexOf(statusOf(row)[1]);
+  if (row.load?.flags.length > 0) return -2;
+  const [, color, rank] = statusOf(row);
+  return color === 'bad' && isGone(row) ? -1 : rank;
 }
 
 // ---- columns ----
@@ -91,46 +97,46 @@ const numberColumn = (name, title, value, format, more) => (
   { name, title, value: row => value(row) ?? -1, text: row => format(value(row), row), isNumber: true, ...more });
 const loadColumn = (name, title, value, format, more) => numberColumn(name, title, row => (row.load?.has_data ? value(row.load) : undefined),
   (number, row) => (number === undefined ? '' : format(number, row.load)), { isLoad: true, ...more });
-const slowColumn = (name, title, value, hint, wide) => loadColumn(name, title, load => value(load) && Number(value(load)), us => durationText(us),
-  { hint, wide, color: row => row.load?.slow_at?.includes(name) && 'bad' });
+const slowColumn = (name, title, value, hint) => loadColumn(name, title, load => value(load) && Number(value(load)), us => durationText(us),
+  { hint, color: row => row.load?.slow_at?.includes(name) && 'bad' });
 const flagColor = (row, ...flags) => FLAG_COLORS[flags.find(flag => row.load?.flags.includes(flag))];
 const usedShare = load => (load.capacity_bytes ? 1 - load.free_bytes / load.capacity_bytes : null);
 
-// A `wide` column is left out on a phone, and a `detail` on a storage cluster's page until it is asked for.
+// A storage cluster's page leaves out a `detail` until it is asked for.
 const columns = [
-  textColumn('name', 'Name', row => row.name),
+  textColumn('name', 'Name', row => row.name, { fill: (cell, row) => cell.append(element('span', row.name)) }),
   textColumn('state', 'Status', row => [statusOf(row)[0], ...flagsOf(row)].join(' '), { fill: statusFill }),
-  textColumn('zone', 'Zone', row => row.zone, { fill: (cell, row) => cell.append(spot(row.zone), row.zone), wideWithLoad: true }),
+  textColumn('zone', 'Zone', row => row.zone, { fill: (cell, row) => row.zone && cell.append(spot(row.zone), row.zone) }),
+  textColumn('address', 'Address', row => recordOf(row)?.address ?? '', { detail: true }),
   loadColumn('operations', 'Ops/s', load => load.operations_per_s, count => countText(count), {
     hint: 'Operations that it executes successfully as the primary', color: row => flagColor(row, 'hot'),
     bar: row => row.load.operations_per_s / seen.load.busiest }),
-  slowColumn('reads', 'Read p99', load => load.reads.p99_us, 'As the primary, without forwarding', true),
-  slowColumn('writes', 'Write p99', load => load.writes.p99_us, 'As the primary, without forwarding', false),
-  slowColumn('syncs', 'Sync', load => load.sync_us, 'Mean duration of its disk syncs', true),
-  loadColumn('keys', 'Keys', load => load.keys, (_, load) => keysText(load), { hint: 'Of which it stores a copy; ~ marks an estimate', wide: true }),
-  loadColumn('stored', 'Stored', load => load.stored_bytes, bytes => bytesText(bytes), { wide: true }),
+  slowColumn('reads', 'Read p99', load => load.reads.p99_us, 'As the primary, without forwarding'),
+  slowColumn('writes', 'Write p99', load => load.writes.p99_us, 'As the primary, without forwarding'),
+  slowColumn('syncs', 'Sync', load => load.sync_us, 'Mean duration of its disk syncs'),
+  loadColumn('keys', 'Keys', load => load.keys, (_, load) => keysText(load), { hint: 'Of which it stores a copy; ~ marks an estimate' }),
+  loadColumn('stored', 'Stored', load => load.stored_bytes, bytes => bytesText(bytes)),
   loadColumn('disk', 'Disk', usedShare, (share, load) => (share === null ? 'unknown' : `${bytesText(load.free_bytes).replace(' ', '\u00a0')} free`), {
     hint: 'The bar is the used part of the disk', color: row => flagColor(row, 'full', 'nearly_full'), bar: row => usedShare(row.load) }),
-  numberColumn('share', 'Primaries', primaryShare, percent, { hint: 'Share of the keys for which it is the primary', wideWithLoad: true }),
-  numberColumn('replicas', 'Replicas', replicaShare, (_, row) => replicasText(row), { hint: 'Share of the keys of which it stores a copy', wide: true }),
+  numberColumn('share', 'Primaries', primaryShare, percent, { hint: 'Share of the keys for which it is the primary' }),
+  numberColumn('replicas', 'Replicas', replicaShare, (_, row) => replicasText(row), { hint: 'Share of the keys of which it stores a copy' }),
   numberColumn('balance', 'Balance', row => seen.loads.get(row.name)?.primary_load, (_, row) => balanceText(seen.loads.get(row.name)),
-    { hint: 'Primaries and replicas, relative to a fair share for its weight', wide: true, detail: true }),
+    { hint: 'Primaries and replicas, relative to a fair share for its weight', detail: true }),
   numberColumn('peers', 'Peers', row => seen.loads.get(row.name)?.peers, peers => `${peers ?? ''}`,
-    { hint: 'Members with which it shares keys', wide: true, detail: true }),
-  textColumn('address', 'Address', row => (row.gossip ?? row.former)?.address ?? '', { wide: true, detail: true }),
-  numberColumn('rtt', 'RTT', row => row.gossip?.rtt_us, us => (us ? `${(us / 1000).toFixed(2)} ms` : ''), { wide: true, detail: true }),
-  textColumn('role', 'Role', row => row.gossip?.role ?? '', { wide: true, detail: true }),
-  textColumn('meta', 'Metadata', metadataText, { wide: true, detail: true }),
+    { hint: 'Members with which it shares keys', detail: true }),
+  numberColumn('rtt', 'RTT', row => recordOf(row)?.rtt_us, us => (us ? `${(us / 1000).toFixed(2)} ms` : ''), { detail: true }),
+  textColumn('role', 'Role', row => row.gossip?.role ?? '', { detail: true }),
+  textColumn('meta', 'Metadata', metadataText, { detail: true }),
 ];
 
 const shownColumns = () => columns.filter(column => (seen.load ? !column.detail || $('details').checked : !column.isLoad));
-const classOf = column => [column.name, (column.wide || (column.wideWithLoad && seen.load)) && 'wide', column.isNumber && 'number'].filter(Boolean).join(' ');
+const classOf = column => [column.name, column.isNumber && 'number'].filter(Boolean).join(' ');
 
 // ---- drawing ----
 
 function rowsOf() {
   const rows = new Map();
-  const parts = { gossip: seen.members, former: seen.topology && seen.former, roster: seen.topology?.members, load: seen.load?.members };
+  const parts = { gossip: seen.members, former: seen.former, roster: seen.topology?.members, load: seen.load?.members };
   for (const [part, members] of Object.entries(parts)) {
     for (const member of members || []) rows.set(member.name, { ...rows.get(member.name), name: member.name, zone: member.zone ?? '', [part]: member });
   }
@@ -138,9 +144,10 @@ function rowsOf() {
 }
 
 function rowDraw(row, shown) {
-  const line = element('tr', undefined, row.load?.flags.length > 0 || (seen.topology && statusOf(row)[1] === 'bad') ? 'flagged' : '');
+  const line = element('tr', undefined, row.load?.flags.length > 0 || statusOf(row)[1] === 'bad' ? 'flagged' : '');
   for (const column of shown) {
     const cell = element('td', undefined, `${classOf(column)} ${column.color?.(row) || ''}`);
+    cell.dataset.title = column.title;
     if (column.fill) column.fill(cell, row);
     else if (column.bar && row.load?.has_data) barFill(cell, column.text(row), column.bar(row));
     else cell.textContent = column.text(row);
@@ -150,7 +157,7 @@ function rowDraw(row, shown) {
     }
     line.append(cell);
   }
-  return line;
+  return keyed(row.name, line);
 }
 
 // The buttons are replaced only when they change, which would take the focus from one.
@@ -177,23 +184,23 @@ function headDraw(shown) {
 function flagCountsDraw(rows) {
   const counts = new Map();
   for (const flag of rows.flatMap(flagsOf)) counts.set(flag, (counts.get(flag) ?? 0) + 1);
-  $('flags').replaceChildren(...[...counts].sort().map(([flag, count]) => {
+  patch($('flags'), ...[...counts].sort().map(([flag, count]) => {
     const button = element('button', `${count} ${flag}`, `flag ${FLAG_COLORS[flag.replace(' ', '_')] ?? 'faint'}`);
     button.onclick = () => {
       $('search').value = $('search').value === flag ? '' : flag;
       membersDraw();
     };
-    return button;
+    return keyed(flag, button);
   }));
 }
 
 function membersDraw() {
   const wanted = $('search').value.toLowerCase().split(/\s+/).filter(word => word !== '');
   const all = rowsOf();
-  const keyOf = order ? order.column.value : seen.topology ? urgency : () => 0;
+  const keyOf = order ? order.column.value : urgency;
   const rows = all
     .filter(row => {
-      const text = wanted.length > 0 && columns.map(column => column.text(row)).join(' ').toLowerCase();
+      const text = wanted.length > 0 && [...columns.map(column => column.text(row)), isGone(row) ? row.former.status : '', notesOf(row)].join(' ').toLowerCase();
       return wanted.every(word => text.includes(word));
     })
     .map(row => ({ ...row, key: keyOf(row) }))
@@ -201,11 +208,11 @@ function membersDraw() {
       || texts.compare(a.name, b.name));
   const listed = isAllShown ? rows : rows.slice(0, seen.topology ? MANAGED_ROWS_SHOWN : ROWS_SHOWN);
   const shown = shownColumns();
-  $('shown').textContent = `${rows.length} of ${all.length}`;
+  patch($('shown'), `${rows.length} of ${all.length}`);
   $('more').hidden = listed.length === rows.length;
   $('more').textContent = `Show all ${rows.length}`;
   $('details-label').hidden = !seen.load;
   headDraw(shown);
   flagCountsDraw(all);
-  $('members').replaceChildren(...listed.map(row => rowDraw(row, shown)));
+  patch($('members'), ...listed.map(row => rowDraw(row, shown)));
 }

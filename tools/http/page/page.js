@@ -1,6 +1,7 @@
 // The page polls its server every two seconds, and fetches the large lists when they change.
+// It shows what the daemon has concluded, as the henge command does, and judges nothing itself.
 // Names and metadata are inserted as text, never as markup. members.js draws the member table, and
-// load.js the load of a storage cluster.
+// load.js the load of a storage cluster. Anything that can be selected is drawn with patch.js.
 'use strict';
 
 const PERIOD_MS = 2000;
@@ -8,21 +9,31 @@ const ANSWER_MS = 10000; // without an answer for so long the page says so
 const OWNERS = 3;
 const EVENTS_SHOWN = 100;
 const EVENTS_KEPT = 1024; // by the server
-const FORMER_SHOWN = 20;
+const KEY_BYTES_MAX = 2048; // escaped, it must fit in the server's buffer for a request
+const PATH_LENGTH_MAX = 3 * KEY_BYTES_MAX + 100;
+const MOVES_POLL_MS = 200;
+const MOVES_POLLS = 10;
 const IMPAIRED_SHOWN = 10;
 const ROLL_CALL_POLL_MS = 100;
 const $ = id => document.getElementById(id);
 
-const seen = { members: [], ringMembers: [], shares: new Map(), replicas: new Map(), loads: new Map(), history: null, zones: [], circle: null, view: -1, ring: '', at: 0, owners: OWNERS,
-  nextReplicas: null, topology: null, rosterRing: '', events: null, former: [], load: null };
+const seen = { members: [], ringMembers: [], shares: new Map(), replicas: new Map(), loads: new Map(), history: null, zones: [], circle: null, view: '', ring: '', at: 0, owners: OWNERS,
+  nextReplicas: null, topology: null, rosterRing: '', events: null, former: [], load: null, moves: [],
+  nowMs: 0 }; // the daemon's clock at its last answer
+let refreshed = null; // when the whole page was last up to date: { ms } by that clock, and { at } by a monotonic one
 const texts = new Intl.Collator(undefined, { numeric: true });
 let stopEpoch = null; // of the result that is shown
 let stopQuestion = 0;
 let found = null; // the last key that was looked up
 
+const sleep = ms => new Promise(resolve => { setTimeout(resolve, ms); });
+
 async function get(path) {
-  const answer = await fetch(path, { signal: AbortSignal.timeout(ANSWER_MS) });
-  const body = await answer.json();
+  if (path.length > PATH_LENGTH_MAX) throw new Error('the input is too long for this page; use the henge command');
+  const answer = await fetch(path, { signal: AbortSignal.timeout(ANSWER_MS) }).catch(() => {
+    throw new Error(`${location.host} does not answer`);
+  });
+  const body = await answer.json().catch(() => ({ error: `${location.host} sent an unreadable answer (HTTP ${answer.status})` }));
   if (body.error) throw new Error(body.error);
   return body;
 }
@@ -42,10 +53,18 @@ function sentence(text) {
 }
 
 // The date appears unless it is today's.
-function timeOf(ms) {
+function timeText(ms) {
   const date = new Date(ms);
-  const day = date.toDateString() === new Date().toDateString() ? '' : `${date.toLocaleDateString([], { month: 'short', day: 'numeric' })} `;
-  return element('time', day + date.toLocaleTimeString());
+  const day = date.toDateString() === new Date(seen.nowMs).toDateString() ? '' : `${date.toLocaleDateString([], { month: 'short', day: 'numeric' })} `;
+  return day + date.toLocaleTimeString();
+}
+
+const timeOf = ms => element('time', timeText(ms));
+
+function ageText(ms) {
+  const seconds = Math.max(0, ms / 1000);
+  const [length, unit] = [[86400, 'd'], [3600, 'h'], [60, 'min']].find(([least]) => seconds >= least) ?? [1, 's'];
+  return `${Math.floor(seconds / length)} ${unit}`;
 }
 
 // ---- colours: a hue for each zone, a lightness for each member in it ----
@@ -112,36 +131,43 @@ function circleDraw() {
   }
 }
 
+function ownerDraw(owner, label, roles) {
+  const problems = [owner.not_serving ? 'not serving' : !owner.up && 'down', owner.unreachable && 'unreachable'].filter(Boolean);
+  const line = element('div');
+  line.append(spot(owner.zone), `${label} ${owner.name} `,
+    element('span', [`${owner.address} ${owner.zone}`.trim(), ...roles.filter(Boolean)].join(', '), 'faint'),
+    element('strong', problems.map(problem => ` ${problem}`).join(','), 'bad'));
+  return keyed(owner.name, line);
+}
+
+async function ownersGet(key) {
+  const bytes = new TextEncoder().encode(key).length;
+  if (bytes > KEY_BYTES_MAX) throw new Error(`this key has ${bytes} bytes, and the page accepts ${KEY_BYTES_MAX}; use 'henge lookup'`);
+  return key === '' ? null : get(`/api/lookup?key=${encodeURIComponent(key.toWellFormed())}&count=${seen.owners}`);
+}
+
+// Every refresh repeats it, because an owner can fail or return while the ring stays as it is.
 async function lookUp() {
   const key = $('key').value;
-  const list = $('owners');
-  if (key === '') {
-    found = null;
-    list.replaceChildren();
-    circleDraw();
-    return;
+  const answer = await ownersGet(key).catch(error => error);
+  if ($('key').value !== key) return; // a later key is on its way
+  const before = found;
+  found = answer instanceof Error ? null : answer;
+  if (!found) {
+    patch($('owners'), answer ? `Cannot look it up: ${answer.message}.` : '');
+  } else if (found.owners.length === 0) {
+    patch($('owners'), 'The ring is empty, so this key has no owner.');
+  } else {
+    patch($('owners'), ...found.owners.map((owner, rank) => ownerDraw(owner, `${rank + 1}.`, [owner.name === found.primary && 'primary'])),
+      ...found.pending.map(owner => ownerDraw(owner, 'Next:', [owner.replaces && `in place of ${owner.replaces}`])));
   }
-  try {
-    const answer = await get(`/api/lookup?key=${encodeURIComponent(key)}&count=${seen.owners}`);
-    if ($('key').value !== key) return; // a later key is on its way
-    found = answer;
-    list.replaceChildren(...answer.owners.map((owner, rank) => {
-      const line = element('div');
-      line.append(spot(owner.zone), `${rank + 1}. ${owner.name} `,
-        element('span', `${owner.address} ${owner.zone}${owner.not_serving ? ', not serving' : owner.up ? '' : ', down'}${owner.unreachable ? ', unreachable' : ''}${owner.name === answer.primary ? ', primary' : ''}`, 'owner'));
-      return line;
-    }));
-    if (answer.owners.length === 0) list.textContent = 'The ring is empty, so this key has no owner.';
-  } catch (error) {
-    list.textContent = error.message;
-  }
-  circleDraw();
+  if (found || before) circleDraw();
 }
 
 function zonesDraw() {
   const shares = new Map();
   for (const owner of seen.ringMembers) shares.set(owner.zone, (shares.get(owner.zone) ?? 0) + owner.share);
-  $('zones').replaceChildren(...seen.zones.filter(zone => shares.has(zone)).map(zone => {
+  patch($('zones'), ...seen.zones.filter(zone => shares.has(zone)).map(zone => {
     const line = element('li');
     line.append(spot(zone), `${zone === '' ? 'no zone' : zone}: ${percent(shares.get(zone))}`);
     return line;
@@ -149,83 +175,85 @@ function zonesDraw() {
 }
 
 function balanceDraw(ring) {
-  $('placement').textContent = ring.primary_fullest
+  patch($('placement'), ring.primary_fullest
     ? `Placement: ${ring.partitions > 0 ? `${ring.partitions} partitions` : 'ring'}. Peers per member: ${ring.peers_mean.toFixed(1)} on average, `
-      + `at most ${ring.peers_max}. Max primary load ${ring.primary_balance.toFixed(2)}x (${ring.primary_fullest}).` : '';
+      + `at most ${ring.peers_max}. Max primary load ${ring.primary_balance.toFixed(2)}x (${ring.primary_fullest}).` : '');
   const cause = ring.replica_cause ? `, due to ${ring.replica_cause}: ${ring.replica_note}` : '';
   $('balance').className = cause ? 'warn' : '';
-  $('balance').textContent = ring.replicas > 1
-    ? `Max replica load ${ring.replica_balance.toFixed(2)}x (${ring.replica_fullest}) with ${ring.replicas} replicas per key${cause}.` : '';
+  patch($('balance'), ring.replicas > 1
+    ? `Max replica load ${ring.replica_balance.toFixed(2)}x (${ring.replica_fullest}) with ${ring.replicas} replicas per key${cause}.` : '');
 }
 
 // ---- the state of the cluster ----
 
 const plural = (count, noun) => `${count} ${noun}${count === 1 ? '' : 's'}`;
 
-function conditionsDraw(conditions, alive, topology) {
-  const activity = [topology?.catching_up > 0 && `${topology.catching_up} catching up`, topology?.change?.description];
-  const isCritical = conditions.some(condition => condition.severity !== 'warning');
-  $('state').className = isCritical ? 'bad' : conditions.length > 0 ? 'warn' : 'good';
-  $('state').textContent = conditions.length > 0
-    ? `${isCritical ? 'Critical' : 'Warning'}: ${plural(conditions.length, 'active condition')}`
-    : [`Healthy: ${plural(alive, 'member')} alive`, ...activity].filter(Boolean).join('; ');
-  $('findings').replaceChildren(...conditions.map(condition => {
-    const line = element('li', undefined, condition.severity === 'warning' ? 'warn' : 'bad');
-    line.append(element('strong', `${condition.name} (${condition.severity})`), ' ',
-      element('span', condition.cause, 'cause'), element('span', `Remedy: ${condition.remedy}`, 'remedy'));
-    return line;
+const LEVELS = { OK: ['Healthy', 'good'], WARNING: ['Warning', 'warn'], CRITICAL: ['Critical', 'bad'], UNKNOWN: ['Unknown', 'bad'] };
+
+function findingsDraw({ level, findings, members_alive: alive, topology, transfers }) {
+  const activity = [topology?.catching_up > 0 && `${topology.catching_up} catching up`, topology?.change?.description,
+    transfers?.attention === 'moving' && transfers.text];
+  const [word, color] = LEVELS[level];
+  $('state').className = color;
+  patch($('state'), `${word}: ${findings.length > 0 ? plural(findings.length, 'active condition')
+    : [`${plural(alive, 'member')} alive`, ...activity].filter(Boolean).join('; ')}`);
+  patch($('findings'), ...findings.map(finding => {
+    const line = element('li', undefined, LEVELS[finding.level][1]);
+    line.append(element('strong', `${finding.condition ?? 'health'} (${finding.level.toLowerCase()})`), ' ', element('span', finding.text, 'cause'));
+    if (finding.remedy) line.append(element('span', `Remedy: ${finding.remedy}`, 'remedy'));
+    return keyed(finding.condition ?? '', line);
   }));
 }
 
-function ageText(sinceMs) {
-  const seconds = Math.max(0, (Date.now() - sinceMs) / 1000);
-  const [length, unit] = [[86400, 'd'], [3600, 'h'], [60, 'min']].find(([least]) => seconds >= least) ?? [1, 's'];
-  return `${Math.floor(seconds / length)} ${unit} ago`;
-}
-
-function keptText(untilMs) {
-  if (untilMs === undefined) return '';
-  return untilMs > Date.now() ? `. It keeps its keys until at least ${timeOf(untilMs).textContent}.`
-    : '. It keeps its keys until it returns or can be removed safely.';
-}
-
-// Dead members come first, because they are the ones that need attention.
-function formerDraw(former) {
-  const rows = [...former].sort((a, b) => (b.status === 'DEAD') - (a.status === 'DEAD') || b.since_ms - a.since_ms);
-  $('gone').hidden = rows.length === 0 || seen.topology !== null; // the member table has them
-  $('former').replaceChildren(...rows.slice(0, FORMER_SHOWN).map(member => {
-    const row = element('tr');
-    row.append(element('td', member.name), element('td', member.status, member.status === 'DEAD' ? 'bad' : ''),
-      element('td', member.zone, 'wide'), element('td', member.address, 'wide'),
-      element('td', `${new Date(member.since_ms).toLocaleString()} (${ageText(member.since_ms)})`),
-      element('td', (member.reason || 'unknown') + keptText(member.keeps_keys_until_ms)));
-    return row;
+function transfersDraw(transfers) {
+  seen.moves = transfers?.moves ?? [];
+  $('transfers').hidden = !transfers;
+  if (!transfers) return;
+  $('transfers-text').className = ATTENTION_COLORS[transfers.attention];
+  patch($('transfers-text'), transfers.text);
+  patch($('moves'), ...seen.moves.map(move => {
+    const line = element('li');
+    line.append(element('span', move.text));
+    if (move.percent !== undefined) line.append(Object.assign(element('progress'), { max: 100, value: move.percent, ariaLabel: move.name }));
+    return keyed(move.name, line);
   }));
-  $('former-more').textContent = rows.length > FORMER_SHOWN
-    ? `${rows.length - FORMER_SHOWN} more not shown; run 'henge members --all'.` : '';
+}
+
+// If the daemon still answers, its conditions are up to date, and may explain the error.
+function staleDraw(error, isSilent) {
+  document.body.classList.toggle('stale', error !== null);
+  document.body.classList.toggle('silent', isSilent);
+  $('stale').hidden = error === null;
+  document.title = (error ? '(stale) ' : '') + document.title.replace(/^\(stale\) /, '');
+  if (!error) return;
+  patch($('stale-since'), refreshed ? `This page is stale: it shows the cluster as of ${timeText(refreshed.ms)}` : 'This page could not be loaded');
+  patch($('stale-cause'), `${refreshed ? `(${ageText(performance.now() - refreshed.at)} ago) ` : ''}because ${error.message}. It keeps trying.`);
+  if (isSilent) {
+    $('state').className = '';
+    patch($('state'), 'Unknown: no answer from the daemon');
+  }
 }
 
 function pairsDraw(list, pairs) {
-  list.replaceChildren(...pairs.map(([name, value, className]) => {
+  patch(list, ...pairs.map(([name, value, className]) => {
     const pair = element('div');
     pair.append(element('dt', name), element('dd', value, className));
-    return pair;
+    return keyed(name, pair);
   }));
 }
 
 function infoDraw(info) {
-  $('title').textContent = info.label ? `${info.label} · ${info.name}` : info.name;
+  patch($('title'), info.label ? `${info.label} · ${info.name}` : info.name);
   document.title = `${info.name} · henge`;
-  const counts = [['alive', info.members_alive], ['suspect', info.members_suspect], ['dead', info.members_down ?? info.members_dead],
-    ['left', info.members_left], ['ring', info.ring_fingerprint.slice(0, 8)], ['version', info.henge_version]];
-  if (info.transfers_members > 0) {
-    counts.push(info.transfers_members_incomplete === 0 ? ['transfers', 'complete', 'good']
-      : ['transfers', `${info.transfers_progress_percent}%, waiting for ${info.transfers_waiting_for}`, info.transfers_is_blocked ? 'bad' : 'warn']);
-  }
-  pairsDraw($('counts'), counts);
-  topologyDraw(info.topology, info.conditions ?? []);
-  $('agreement-note').hidden = !info.topology?.change && !info.topology?.catching_up;
-  if (found && found.epoch !== undefined && found.epoch !== info.topology_epoch) lookUp();
+  findingsDraw(info);
+  transfersDraw(info.transfers);
+  topologyDraw(info.topology, info.conditions);
+  $('agreement-note').hidden = !info.topology?.change && !info.topology?.catching_up && (info.transfers?.attention ?? 'ok') === 'ok';
+}
+
+function countsDraw(info) {
+  pairsDraw($('counts'), [['alive', info.members_alive], ['suspect', info.members_suspect], ['dead', info.members_down],
+    ['left', seen.former.filter(member => member.status !== 'DEAD').length], ['ring', info.ring_fingerprint.slice(0, 8)], ['version', info.henge_version]]);
 }
 
 // ---- the managed topology ----
@@ -233,10 +261,10 @@ function infoDraw(info) {
 function changeDraw(change) {
   $('change').hidden = !change;
   if (!change) return;
-  $('change-title').textContent = change.description || `Change of epoch ${change.epoch}`;
+  patch($('change-title'), change.description || `Change of epoch ${change.epoch}`);
   $('change-bar').value = change.progress;
-  $('change-text').textContent = [`${Math.floor(100 * change.progress + 1e-9)}% done`, change.transfer,
-    `waiting for ${plural(change.waiting_for, 'member')}`].filter(Boolean).join(', ');
+  patch($('change-text'), [`${Math.floor(100 * change.progress + 1e-9)}% done`, change.transfer,
+    `waiting for ${plural(change.waiting_for, 'member')}`].filter(Boolean).join(', '));
 }
 
 function topologyDraw(topology, conditions) {
@@ -253,18 +281,18 @@ function topologyDraw(topology, conditions) {
     ['coordinator', topology.coordinator || 'none']]);
   changeDraw(topology.change);
   const isRemedy = conditions.some(condition => condition.remedy === topology.advice); // shown above
-  $('topology-notes').textContent = [topology.is_held && 'Held: no member is taken out automatically.',
+  patch($('topology-notes'), [topology.is_held && 'Held: no member is taken out automatically.',
     topology.queued > 0 && `${plural(topology.queued, 'change')} queued.`,
-    topology.advice && !isRemedy && `Next step: ${topology.advice}.`].filter(Boolean).join(' ');
+    topology.advice && !isRemedy && `Next step: ${topology.advice}.`].filter(Boolean).join(' '));
 }
 
 function epochsDraw(history) {
-  $('epochs').replaceChildren(...history.filter(entry => entry.summary !== 'checkpoint').reverse().map(entry => {
+  patch($('epochs'), ...history.filter(entry => entry.summary !== 'checkpoint').reverse().map(entry => {
     const line = element('li');
     line.append(timeOf(entry.time_ms), sentence(entry.description ?? entry.summary),
       element('span', `epoch ${entry.epoch}`, 'epoch'));
     line.title = `Proposed by ${entry.proposer}`;
-    return line;
+    return keyed(entry.epoch, line);
   }));
 }
 
@@ -281,8 +309,6 @@ async function rosterRefresh(summary) {
   seen.topology = topology;
   seen.rosterRing = seen.ring;
   if (!last) $('managed').before($('all'));
-  formerDraw(seen.former);
-  membersDraw();
 }
 
 // ---- what if these members stop ----
@@ -310,7 +336,7 @@ function stopResultDraw(result) {
   const impaired = result.impaired.slice(0, IMPAIRED_SHOWN).map(member => `${member.name} (${member.problem})`);
   const ranges = result.ranges.slice(0, 3).map(range => `${range.after.slice(0, 8)}–${range.until.slice(0, 8)} (${range.owners.join(', ')})`);
   const details = [`Stopping ${plural(result.stopping.length, 'member')} moves the primaries of ${percent(result.failing_over)} of the keys. `
-    + `Checked at ${new Date().toLocaleTimeString()}, in epoch ${result.epoch}.`,
+    + `Checked at ${timeText(seen.nowMs)}, in epoch ${result.epoch}.`,
   impaired.length > 0 && `Already impaired: ${listed(impaired, result.impaired.length)}.`,
   ranges.length > 0 && `Key hashes without a quorum: ${listed(ranges, result.ranges_count)}.`];
   $('stop-result').replaceChildren(verdict, ...details.filter(Boolean).map(text => element('p', text, 'faint')));
@@ -324,12 +350,12 @@ async function stopCheck(event) {
   const question = stopQuestion;
   const members = $('stop-members').value.split(/[\s,]+/).filter(name => name !== '').join(',');
   const path = `/api/topology/ok-to-stop?members=${encodeURIComponent(members)}&zones=${encodeURIComponent($('stop-zone').value)}`;
-  const end = Date.now() + 2 * ANSWER_MS;
+  const end = performance.now() + 2 * ANSWER_MS;
   try {
     let result = await get(path);
     while (result.is_pending && question === stopQuestion) {
-      if (Date.now() > end) throw new Error('this node could not ask the members');
-      await new Promise(resolve => { setTimeout(resolve, ROLL_CALL_POLL_MS); });
+      if (performance.now() > end) throw new Error('this node could not ask the members');
+      await sleep(ROLL_CALL_POLL_MS);
       result = await get(`${path}&ticket=${result.ticket}`);
     }
     if (question === stopQuestion) stopResultDraw(result);
@@ -386,7 +412,7 @@ function agreementDraw() {
     shape('text', { transform: `translate(11 ${y(500)}) rotate(-90)`, 'text-anchor': 'middle' }, 'Peers in sync'),
     shape('text', { x: (left + right) / 2, y: height - 4, 'text-anchor': 'middle' }, 'Local time'));
   $('agreement').replaceChildren(...parts);
-  $('agreement-title').textContent = `Agreement over the last ${(end - start) / 60} minutes`;
+  patch($('agreement-title'), `Agreement over the last ${(end - start) / 60} minutes`);
 }
 
 // ---- events ----
@@ -403,26 +429,26 @@ const MANAGED_EVENT_WORDS = { ...EVENT_WORDS, 'member-joined': 'came online', 'm
 function eventText(event, isManaged) {
   if (event.event === 'partitioned') return event.is_partitioned ? 'Partition detected' : 'Partition healed';
   if (event.event === 'resync') return `${plural(event.lost, 'event')} lost`;
-  if (event.event === 'member-updated' && event.reason) return `${event.name} ${event.reason}`;
+  const changes = [event.reason, event.change].filter(Boolean);
+  if (event.event === 'member-updated' && changes.length > 0) return `${event.name} ${changes.join(', ')}`;
   const words = (isManaged ? MANAGED_EVENT_WORDS : EVENT_WORDS)[event.event] ?? event.event.replaceAll('-', ' ');
-  const reason = event.reason && event.event !== 'member-left' ? `: ${event.reason}` : '';
+  const reason = event.reason && !['member-left', 'member-evicted'].includes(event.event) ? `: ${event.reason}` : '';
   return event.name ? `${event.name} ${words}${reason}` : words;
 }
 
-// Under a managed topology, the history explains epochs and rings, and members update their metadata
-// with every report to the coordinator.
-const isRoutine = event => event.event === 'epoch-changed' || event.event === 'topology-changed'
-  || (event.event === 'member-updated' && !event.reason);
+// Under a managed topology, the history explains epochs and rings. A ring change has a reason only if
+// no key has a new owner.
+const isRoutine = (event, isManaged) => event.event === 'epoch-changed' || (event.event === 'topology-changed' && (isManaged || event.reason));
 
 // Routine events soon push the others out of the latest hundred, so the page keeps what it has seen.
 async function eventsRefresh(isManaged) {
   const { events } = await get(`/api/events?count=${isManaged && !seen.events ? EVENTS_KEPT : EVENTS_SHOWN}`);
   const earlier = (seen.events ?? []).filter(event => event.number < events[0]?.number && event.time_ms <= events[0].time_ms);
-  seen.events = [...earlier, ...events].filter(event => !isManaged || !isRoutine(event)).slice(-EVENTS_SHOWN);
-  $('events').replaceChildren(...seen.events.map(event => {
+  seen.events = [...earlier, ...events].filter(event => !isRoutine(event, isManaged)).slice(-EVENTS_SHOWN);
+  patch($('events'), ...seen.events.map(event => {
     const line = element('li');
     line.append(timeOf(event.time_ms), sentence(eventText(event, isManaged)));
-    return line;
+    return keyed(`${event.number} ${event.time_ms}`, line);
   }).reverse());
 }
 
@@ -440,38 +466,52 @@ async function listsRefresh(info) {
     seen.circle = circle;
     balanceDraw(ring);
     seen.ring = version;
-    seen.view = -1;
-    if (found) lookUp();
+    seen.view = '';
   }
   const isRestless = info.agreement_permille < 1000 || info.ring_pending;
-  if (info.view_number !== seen.view || isRestless || Date.now() - seen.at > 5 * PERIOD_MS) {
+  // A suspicion, an eviction or a broken link may leave the view's number as it is.
+  const view = [info.view_number, info.members_suspect, info.members_down, ...info.conditions.map(condition => condition.name)].join();
+  if (view !== seen.view || isRestless || performance.now() - seen.at > 5 * PERIOD_MS) {
     const reply = await get('/api/members');
     seen.members = reply.members;
     seen.zones = [...new Set([...seen.members, ...seen.ringMembers].map(member => member.zone))].sort();
-    seen.view = info.view_number;
-    seen.at = Date.now();
+    seen.view = view;
+    seen.at = performance.now();
     seen.former = reply.former ?? [];
-    formerDraw(seen.former);
     circleDraw();
     zonesDraw();
-    membersDraw();
   }
 }
 
+// The daemon asks the members that join or drain, and is pending until they have answered.
+async function overviewGet() {
+  let info = await get('/api/overview');
+  for (let polls = 0; info.transfers?.is_pending && polls < MOVES_POLLS; polls++) {
+    await sleep(MOVES_POLL_MS);
+    info = await get('/api/overview');
+  }
+  return info;
+}
+
 async function refresh() {
+  let info = null;
   try {
-    const info = await get('/api/info');
+    info = await overviewGet();
+    seen.nowMs = info.time_ms;
     infoDraw(info);
-    conditionsDraw(info.conditions, info.members_alive, info.topology);
     await listsRefresh(info);
     await rosterRefresh(info.topology);
+    countsDraw(info);
+    membersDraw();
     await eventsRefresh(info.topology?.is_managed);
     seen.history = await get('/api/history');
     agreementDraw();
+    await lookUp();
+    refreshed = { ms: info.time_ms, at: performance.now() };
+    staleDraw(null, false);
   } catch (error) {
-    $('state').className = 'bad';
-    $('state').textContent = `Cannot refresh, so the data below is stale: ${error.message}`;
-    seen.view = -1;
+    staleDraw(error, info === null);
+    seen.view = '';
   }
   setTimeout(refresh, document.hidden ? 5 * PERIOD_MS : PERIOD_MS);
 }

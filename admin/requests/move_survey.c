@@ -1,0 +1,149 @@
+/* move_survey.c - see move_survey.h. */
+#include "admin/requests/move_survey.h"
+#include "admin/common/clock.h"
+#include "admin/common/json_tools.h"
+#include "admin/common/quantities.h"
+#include "admin/requests/member_stores.h"
+
+#include <henge/henge.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { MOVES_MAX = 8, ANSWER_MS = 1500, SHARED_MS = 1000, TEXT_BYTES = 768 };
+
+json_t *move_report_json(struct henge_node *node) {
+    struct henge_stats stats = {.size_bytes = sizeof(stats)};
+    char activity[HENGE_REASON_BYTES];
+    uint32_t percent;
+    enum henge_status status = henge_node_move_progress(node, &percent, activity, sizeof(activity));
+    status = status == HENGE_OK ? henge_stats_get(node, &stats) : status;
+    if (status != HENGE_OK) {
+        return control_error(henge_status_text(status), "%s",
+                             status == HENGE_NOT_FOUND ? "its store has not reported any"
+                                                       : henge_status_text(status));
+    }
+    json_t *report = json_object();
+    json_put_u64(report, "percent", percent);
+    json_put_text(report, "activity", activity);
+    json_put_u64(report, "bytes_per_s", stats.transfers_bytes_per_s);
+    json_put_bool(report, "is_paused", stats.transfers_is_paused != 0);
+    return report;
+}
+
+/* Returns [{"name","movement"}]. A joiner counts even before it has opened its store. */
+static json_t *movers_list(struct henge_reader *reader, uint64_t *draining_out) {
+    const struct henge_view *view;
+    struct henge_member member;
+    json_t *moves = json_array();
+    *draining_out = 0;
+    henge_reader_begin(reader, &view);
+    for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
+        const bool is_joining = member.ring_state == HENGE_RING_JOINING && member.weight > 0;
+        const bool is_draining =
+            member.ring_state == HENGE_RING_DRAINING && member_has_transfers(&member);
+        if (member.status >= HENGE_DEAD || !(is_joining || is_draining)) {
+            continue;
+        }
+        *draining_out += is_draining;
+        if (json_array_size(moves) < MOVES_MAX) {
+            json_t *move = json_object();
+            json_put_text(move, "name", member.name);
+            json_put_text(move, "movement", henge_ring_state_text(member.ring_state));
+            (void)json_array_append_new(moves, move);
+        }
+    }
+    henge_reader_end(reader);
+    return moves;
+}
+
+static bool is_asking(const struct move_survey *survey) {
+    return remote_fd(&survey->remote) >= 0;
+}
+
+static bool has_replies(const struct move_survey *survey, const json_t *moves) {
+    size_t index;
+    const json_t *move;
+    json_array_foreach(moves, index, move) {
+        if (json_object_get(survey->remote.replies, json_text(move, "name", "")) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void round_begin(struct move_survey *survey, struct henge_node *node,
+                        struct henge_reader *reader, const json_t *moves) {
+    json_t *request = json_pack("{ss}", "verb", "move report");
+    size_t index;
+    const json_t *move;
+    move_survey_close(survey);
+    survey->remote = (struct remote){.node = node, .reader = reader, .replies = json_object()};
+    survey->expires_ms = clock_ms() + SHARED_MS;
+    json_array_foreach(survey->remote.replies != NULL ? moves : NULL, index, move) {
+        const char *name = json_text(move, "name", "");
+        json_put(survey->remote.replies, name,
+                 strcmp(name, henge_node_name(node)) == 0
+                     ? move_report_json(node)
+                     : remote_call(&survey->remote, REMOTE_CLIENT, name, request, ANSWER_MS));
+    }
+    json_decref(request);
+}
+
+/* `report` is the member's reply, which may be an error, or NULL. */
+static void move_describe(json_t *move, const json_t *report) {
+    const char *name = json_text(move, "name", ""), *movement = json_text(move, "movement", "");
+    const int64_t percent = json_number(report, "percent", -1);
+    const int64_t rate = json_number(report, "bytes_per_s", 0);
+    char text[TEXT_BYTES], bytes[QUANTITY_BYTES], pace[2 * QUANTITY_BYTES] = "";
+    if (json_flag(report, "is_paused")) {
+        snprintf(pace, sizeof(pace), ", paused by its transfers.mb_per_s");
+    } else if (rate > 0) {
+        snprintf(pace, sizeof(pace), ", at %s/s", quantity_bytes((double)rate, bytes));
+    }
+    if (percent >= 0 && percent <= 100) {
+        json_put_u64(move, "percent", (uint64_t)percent);
+        snprintf(text, sizeof(text), "%s is %s: %d%% done%s; %s", name, movement, (int)percent,
+                 pace, json_text(report, "activity", "?"));
+    } else {
+        snprintf(text, sizeof(text), "%s is %s; its progress is unknown: %s", name, movement,
+                 json_text(report, "error", "it has not answered yet"));
+    }
+    json_put_text(move, "text", text);
+}
+
+void move_survey_amend(struct move_survey *survey, struct henge_node *node,
+                       struct henge_reader *reader, const json_t *request, json_t *reply) {
+    uint64_t draining;
+    size_t index;
+    json_t *move;
+    if (json_number(reply, "transfers_members", 0) == 0) {
+        return;
+    }
+    json_t *moves = movers_list(reader, &draining);
+    json_put_u64(reply, "transfers_members_draining", draining);
+    if (!json_flag(request, "with_moves")) {
+        json_decref(moves);
+        return;
+    }
+    if (!is_asking(survey) && (clock_ms() >= survey->expires_ms || !has_replies(survey, moves))) {
+        round_begin(survey, node, reader, moves);
+    }
+    json_array_foreach(moves, index, move) {
+        move_describe(move, json_object_get(survey->remote.replies, json_text(move, "name", "")));
+    }
+    json_put_bool(reply, "transfers_is_pending", !has_replies(survey, moves));
+    json_put(reply, "transfers_moves", moves);
+}
+
+void move_survey_turn(struct move_survey *survey, uint64_t now_ms) {
+    if (is_asking(survey)) {
+        remote_turn(&survey->remote, now_ms);
+        survey->expires_ms = now_ms + SHARED_MS;
+    }
+}
+
+void move_survey_close(struct move_survey *survey) {
+    remote_close(&survey->remote);
+    json_decref(survey->remote.replies);
+    *survey = (struct move_survey){};
+}
