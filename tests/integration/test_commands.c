@@ -346,7 +346,7 @@ Test(commands, print_the_documented_json) {
     expect_keys(answer, "members view self features ring_pending former");
     expect_keys(first, "name address status ring_state zone region role weight vnodes choices "
                        "generation version rtt_us last_seen_ms metadata health_state is_reduced "
-                       "is_found_slow is_serving henge_version features");
+                       "is_found_slow is_serving henge_version features problems attention");
     cr_assert_str_eq(json_string_value(json_object_get(answer, "self")), "n1");
     cr_assert_str_eq(json_string_value(json_object_get(first, "status")), "ALIVE");
     json_decref(answer);

@@ -197,7 +197,7 @@ static bool check_rule(const struct rule *rule, unsigned seeds) {
             printf("%s: the mutant SURVIVES\n", rule->name);
             return false;
         }
-        /* These clusters are larger, but the seed that caught the mutant must be among those run. */
+        /* These clusters are larger. Run fewer seeds, but include the one that caught it. */
         seeds = seeds / 5 > catching_seed ? seeds / 5 : catching_seed;
     }
     const unsigned seed = failing_seed(rule, MUTANT_NONE, seeds);

@@ -241,7 +241,7 @@ def stalled_change(site):
     site.expect("start kv-0", "stop kv-3")
 
 
-@row("The store was wiped or restored", 3)
+@row("The topology store was wiped or restored", 3)
 def wiped_store(site):
     site.store.delete()
     site.await_status(lambda topology: topology["store"] == "behind" and not topology["is_settled"])
@@ -252,7 +252,7 @@ def wiped_store(site):
     site.expect("delete the record", "topology recover")
 
 
-@row("The store was wiped or restored", 4)
+@row("The topology store was wiped or restored", 4)
 def restored_store(site):
     backup = site.store.read()
     site.destroy("kv-0")
