@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 /* The fields of a store's marker, as membership/state/store_marker.h documents them. */
-enum { FIELD_ROLE = 0, FIELD_REPLICAS = 5, FIELD_PERCENT = 6 };
+enum { FIELD_ROLE = 0, FIELD_INSTANCE = 2, FIELD_REPLICAS = 5, FIELD_PERCENT = 6 };
 
 static unsigned long marker_field(const char *marker, int index) {
     unsigned long value = 0;
@@ -27,7 +27,7 @@ size_t member_stores(const struct henge_member *member,
         char key[32];
         (void)snprintf(key, sizeof(key), "henge.store.%02d", i);
         const char *marker = henge_member_metadata_get(member, key);
-        if (marker == NULL) {
+        if (marker == NULL || marker_field(marker, FIELD_INSTANCE) == 0) { /* or it is closed */
             continue;
         }
         const unsigned long replicas = marker_field(marker, FIELD_REPLICAS);

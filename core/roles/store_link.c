@@ -327,10 +327,10 @@ static void detach(struct henge_node *node, struct store_link *link) {
 }
 
 static void end_link(struct henge_node *node, const struct store_call *call, uint64_t now_ns) {
-    if (call->marker == NULL) {
+    if (call->marker != nullptr) {
         call->link->watch.is_stalled = false;
         /* At worst, a stale marker stays behind. */
-        (void)store_record_announce(node, call->link, "", now_ns);
+        (void)store_record_announce(node, call->link, call->marker, now_ns);
     }
     membership_release_marker(node->gossip->membership, call->link->index);
     detach(node, call->link);

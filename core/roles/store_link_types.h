@@ -182,7 +182,7 @@ struct store_call {
 
     /* ANNOUNCE */
     int tally;          /* ring_tally.h; -1: none */
-    const char *marker; /* also for DETACH, which removes the marker if this is NULL */
+    const char *marker; /* also for DETACH, where NULL keeps the marker and "" removes it */
     uint64_t arrived;   /* the fingerprint of a ring for which the store has all data, or 0 */
 
     bool awaits_data; /* AWAIT_DATA */

@@ -150,7 +150,7 @@ static struct founders founders_of(const struct henge_transfers *transfers) {
         if (peer != transfers->self && peer->is_up) {
             founders.count += peer_is_paired(peer);
             founders.is_first &= !peer_is_paired(peer) || peer->id > transfers->self->id;
-            founders.has_store |= peer->marker.origin != ORIGIN_NONE || peer->lacks_markers;
+            founders.has_store |= peer->is_in_a_store || peer->lacks_markers;
         }
     }
     return founders;
@@ -307,7 +307,7 @@ void creation_step(struct henge_transfers *transfers, bool is_requested) {
 /* Such a member makes `initialize` fail. Returns NULL if there is none. */
 static const struct store_peer *find_dead_member_of_store(const struct henge_transfers *transfers) {
     FOR_EACH_BUSY_PEER(peer, &transfers->peers) {
-        if (!peer->is_up && !peer->is_out && peer->marker.origin != ORIGIN_NONE) {
+        if (!peer->is_up && !peer->is_out && peer->is_in_a_store) {
             return peer;
         }
     }

@@ -43,6 +43,7 @@ struct store_peer {
     bool lacks_markers;         /* it is up, and record_lacks_markers */
     bool hides_markers;         /* record_may_hide_markers, so nothing is known about its disk */
     bool is_before_0_9;         /* its release */
+    bool is_in_a_store;         /* its marker has an origin, or is closed */
     bool is_foreign;            /* it belongs to another store (origin.h) */
     bool had_store;             /* in any generation */
     bool is_new_name;           /* no disk has been seen to take over under this name */

@@ -220,9 +220,17 @@ static void note_lost_keys(struct henge_transfers *transfers, const struct store
     }
 }
 
+static bool is_in_a_store(const struct henge_transfers *transfers,
+                          const struct henge_member *member, const struct marker *marker) {
+    return marker != nullptr ? marker->origin != ORIGIN_NONE
+                             : henge_member_metadata_get(member, STORE_ARRIVED_KEY) != nullptr &&
+                                   marker_is_closed(member, transfers->link);
+}
+
 static void take_marker(struct henge_transfers *transfers, struct store_peer *peer,
                         const struct henge_member *member, const struct marker *marker) {
     peer->marker = marker != NULL ? *marker : (struct marker){0};
+    peer->is_in_a_store = is_in_a_store(transfers, member, marker);
     peer->is_stalled = record_has_stalled_store(member->record);
     peer->lacks_markers = member->status <= HENGE_SUSPECT && record_lacks_markers(member->record);
     peer->hides_markers = record_may_hide_markers(member->record);
@@ -313,7 +321,7 @@ enum henge_status roster_check_no_store(const struct henge_transfers *transfers)
         }
         markers_read(&member, transfers->link->role_id, &markers);
         const struct marker *marker = markers_find(&markers, transfers->link->name_id);
-        if (marker != NULL && marker->origin != ORIGIN_NONE) {
+        if (is_in_a_store(transfers, &member, marker)) {
             status = HENGE_REFUSED;
         } else if (record_lacks_markers(member.record)) {
             status = HENGE_BUSY;

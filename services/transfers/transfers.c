@@ -253,7 +253,11 @@ static bool is_attached(const struct henge_transfers *transfers) {
 static void detach(struct henge_transfers *transfers) {
     /* A member that has handed off everything must still advertise that when it leaves. */
     const bool is_clear = transfers->is_open && transfers->self->marker.is_clear;
-    struct store_call call = {.operation = STORE_DETACH, .marker = is_clear ? "" : NULL};
+    char closed[STORE_MARKER_BYTES] = "";
+    if (belongs_to_store(transfers) && !is_in_memory(transfers)) {
+        marker_write_closed(transfers->link, closed);
+    }
+    struct store_call call = {.operation = STORE_DETACH, .marker = is_clear ? nullptr : closed};
     if (transfers->is_open) {
         progress_end(transfers);
     }

@@ -65,6 +65,30 @@ Test(creation, a_dead_member_of_a_store_prevents_it_until_it_is_evicted) {
     cr_expect_eq(initialize(1), HENGE_OK);
 }
 
+/* h0 keeps a second store open, so its record does not simply lack markers. */
+Test(creation, a_member_still_belongs_to_a_store_that_it_has_closed) {
+    hosts[1].config.dead_shown_s = 120;
+    form(1);
+    stores_open(0, 1, "second");
+    cr_assert(host_start(1) == HENGE_OK && host_join(1, 0, HOSTS_WAIT_MS) == HENGE_OK);
+    henge_transfers_destroy(stores[0][0].transfers);
+    stores[0][0].transfers = nullptr;
+    run(5 * SECOND);
+    stores_open(1, 0, nullptr);
+    run(5 * SECOND);
+    cr_expect_eq(initialize(1), HENGE_REFUSED, "while it runs");
+    henge_transfers_destroy(stores[0][1].transfers);
+    stores[0][1].transfers = nullptr;
+    run(5 * SECOND);
+    stores_stop(0);
+    run(60 * SECOND);
+    cr_expect_eq(initialize(1), HENGE_REFUSED, "once it is dead");
+    expect_waiting(1, 1, "are down, such as h0");
+    cr_assert_eq(henge_node_evict(hosts[1].node, "h0"), HENGE_OK);
+    run(5 * SECOND);
+    cr_expect_eq(initialize(1), HENGE_OK);
+}
+
 /* The others wait for a steady ring before they enter the store, and h0 crashes meanwhile. */
 Test(creation, the_condition_names_an_initializer_that_has_died) {
     stores_options.settle_ms = 30000;
