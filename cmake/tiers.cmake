@@ -29,10 +29,16 @@ function(henge_write_test_list)
 endfunction()
 cmake_language(DEFER CALL henge_write_test_list)
 
+# What the ci tier becomes in sanitizer builds, for tests without SANITIZED. A directory may override it.
+set(HENGE_SANITIZED_TIER ci)
+
 # Sets `variable` to the tier that a test has in this build.
 function(henge_choose_tier variable name tier sanitized)
     if(NOT tier IN_LIST HENGE_TIERS OR NOT sanitized MATCHES "^(ci|long)?$")
         message(FATAL_ERROR "The test ${name} needs TIER quick, ci or long: see cmake/tests.cmake")
+    endif()
+    if(NOT sanitized AND tier STREQUAL "ci")
+        set(sanitized ${HENGE_SANITIZED_TIER})
     endif()
     if(sanitized AND NOT HENGE_SANITIZE STREQUAL "")
         set(tier ${sanitized})

@@ -1,8 +1,9 @@
 # The tests of the replication layer. They use the helpers and the functions of tests/.
 add_subdirectory(support)
 
-# The layer rarely changes, so CI checks its behavior, and the long tests check its tests.
+# The layer rarely changes, so CI leaves its mutants and most of its sanitizer runs to the long tests.
 set(HENGE_MUTANT_TIER long)
+set(HENGE_SANITIZED_TIER long)
 
 # The programs are built in the same folders as those of tests/.
 foreach(folder unit/coordinator unit/managed unit/replica unit/storage_check stores)

@@ -11,18 +11,18 @@ if(TARGET example_rocks)
 endif()
 
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${programs})
-henge_daemon_test(test_kv TIER ci SANITIZED long)
+henge_daemon_test(test_kv TIER ci)
 henge_kv_variant(kv_hurried kv_hurried.c clock_gettime henge_replica_create henge_transfers_create)
 target_compile_definitions(test_kv PRIVATE KV_RUN="${PROJECT_SOURCE_DIR}/replication/examples/kv/run"
     KV_PROGRAM="$<TARGET_FILE:example_kv>" KV_HURRIED_PROGRAM="$<TARGET_FILE:kv_hurried>")
 add_dependencies(test_kv example_kv kv_hurried)
 henge_kv_variant(kv_losing kv_losing.c store_put)
-henge_daemon_test(test_kv_chaos TIER ci SANITIZED long)
+henge_daemon_test(test_kv_chaos TIER ci)
 target_compile_definitions(test_kv_chaos PRIVATE KV_PROGRAM="$<TARGET_FILE:example_kv>"
     KV_LOSING_PROGRAM="$<TARGET_FILE:kv_losing>")
 add_dependencies(test_kv_chaos example_kv kv_losing)
 henge_waits(40 test_kv test_kv_chaos)
-henge_integration_test(kv_load TIER ci SANITIZED long
+henge_integration_test(kv_load TIER ci
     SCRIPT kv/load.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_waits(5 kv_load)
 
@@ -30,11 +30,11 @@ if(TARGET henge_http)
     add_executable(admin_application admin_application.c)
     target_link_libraries(admin_application PRIVATE henge_admin_shared henge_stores_shared)
     add_dependencies(integration_tests admin_application example_kv)
-    henge_integration_test(admin TIER ci SANITIZED long SCRIPT admin.py
+    henge_integration_test(admin TIER ci SCRIPT admin.py
         ARGUMENTS $<TARGET_FILE:admin_application> $<TARGET_FILE:example_kv>)
     henge_waits(30 admin)
 endif()
-henge_integration_test(topology_commands TIER ci SANITIZED long SCRIPT topology_commands.py)
+henge_integration_test(topology_commands TIER ci SCRIPT topology_commands.py)
 henge_waits(30 topology_commands)
 henge_integration_test(web_page_storage TIER long
     SCRIPT ${runtime_sources}/web_page.py ARGUMENTS --failures --kv $<TARGET_FILE:example_kv>)
@@ -79,10 +79,10 @@ endif()
 
 foreach(engine kv rocks)
     if(TARGET example_${engine})
-        henge_integration_test(${engine}_power_cut TIER ci SANITIZED long SCRIPT power_cut.py
+        henge_integration_test(${engine}_power_cut TIER ci SCRIPT power_cut.py
             ARGUMENTS $<TARGET_FILE:example_${engine}>:2)
         henge_waits(10 ${engine}_power_cut)
-        henge_integration_test(${engine}_full_disks TIER ci SANITIZED long SCRIPT kv/full_disks.py
+        henge_integration_test(${engine}_full_disks TIER ci SCRIPT kv/full_disks.py
             ARGUMENTS $<TARGET_FILE:example_${engine}>)
         henge_waits(30 ${engine}_full_disks)
     endif()

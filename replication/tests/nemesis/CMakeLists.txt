@@ -27,7 +27,7 @@ if(TARGET example_kv_unfenced)
         set(rocks $<TARGET_FILE:example_rocks>)
         list(APPEND engines ${rocks}:1 ${rocks}:2 ${rocks}:4)
     endif()
-    henge_integration_test(nemesis TIER ci SANITIZED long SCRIPT run.py
+    henge_integration_test(nemesis TIER ci SCRIPT run.py
         ARGUMENTS ${engines} ${hangs} --seconds 40 TIMEOUT 900)
     henge_waits_under_load(60 nemesis)
     henge_integration_test(nemesis_stock_libraries TIER long

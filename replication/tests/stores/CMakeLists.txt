@@ -12,10 +12,10 @@ if(HENGE_HAS_NETWORK_STORES)
     add_dependencies(integration_tests store_driver_offline)
     add_library(slow_client MODULE slow_client.c)
     add_dependencies(integration_tests slow_client)
-    henge_integration_test(store_credentials TIER ci SANITIZED long SCRIPT test_credentials.py
+    henge_integration_test(store_credentials TIER ci SCRIPT test_credentials.py
         ARGUMENTS $<TARGET_FILE:store_driver> $<TARGET_FILE:slow_client>)
     foreach(store endpoints etcd etcd_faults kubernetes)
-        henge_integration_test(store_${store} TIER ci SANITIZED long
+        henge_integration_test(store_${store} TIER ci
             SCRIPT test_${store}.py ARGUMENTS $<TARGET_FILE:store_driver>)
     endforeach()
     henge_integration_test(store_exit TIER ci

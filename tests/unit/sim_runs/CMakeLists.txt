@@ -1,5 +1,5 @@
 # What is on top of the engine: scenarios, measures, reports, timelines.
-henge_unit_test(test_sim_runs TIER quick
+henge_unit_test(test_sim_runs TIER quick SANITIZED long
     SOURCES reading.c test_distinct.c test_measures.c test_pictures.c test_scenario.c test_swarm.c
     LINK sim_runs)
 henge_unit_test(test_impact TIER quick SOURCES test_impact.c LINK impact ring)

@@ -39,48 +39,48 @@ henge_kv_test(failover example_kv TIER quick)
 henge_kv_test(administration example_kv TIER ci)
 henge_kv_test(backpressure example_kv TIER ci)
 henge_kv_test(damage example_kv TIER ci)
-henge_kv_test(full example_kv TIER ci SANITIZED long)
-henge_kv_test(reboot example_kv TIER ci SANITIZED long)
-henge_kv_test(refills example_kv TIER ci SANITIZED long)
-henge_kv_test(replacement example_kv TIER ci SANITIZED long)
-henge_kv_test(outage example_kv TIER ci SANITIZED long)
-henge_kv_test(conversion example_kv TIER ci SANITIZED long)
-henge_kv_test(foreign example_kv TIER ci SANITIZED long)
-henge_kv_test(old_disk example_kv TIER ci SANITIZED long)
-henge_kv_test(late_loss example_kv TIER ci SANITIZED long)
-henge_kv_test(stop example_kv TIER ci SANITIZED long)
-henge_kv_test(durability kv_adverse TIER ci SANITIZED long)
-henge_kv_test(gossip_durability kv_adverse TIER ci SANITIZED long)
-henge_kv_test(leftovers kv_adverse TIER ci SANITIZED long)
-henge_kv_test(full_log kv_adverse TIER ci SANITIZED long)
-henge_kv_test(tombstones kv_hurried TIER ci SANITIZED long)
+henge_kv_test(full example_kv TIER ci)
+henge_kv_test(reboot example_kv TIER ci)
+henge_kv_test(refills example_kv TIER ci)
+henge_kv_test(replacement example_kv TIER ci)
+henge_kv_test(outage example_kv TIER ci)
+henge_kv_test(conversion example_kv TIER ci)
+henge_kv_test(foreign example_kv TIER ci)
+henge_kv_test(old_disk example_kv TIER ci)
+henge_kv_test(late_loss example_kv TIER ci)
+henge_kv_test(stop example_kv TIER ci)
+henge_kv_test(durability kv_adverse TIER ci)
+henge_kv_test(gossip_durability kv_adverse TIER ci)
+henge_kv_test(leftovers kv_adverse TIER ci)
+henge_kv_test(full_log kv_adverse TIER ci)
+henge_kv_test(tombstones kv_hurried TIER ci)
 foreach(scenario failures ring_changes mistakes snapshots)
-    henge_integration_test(kv_backup_${scenario} TIER ci SANITIZED long SCRIPT backup.py
+    henge_integration_test(kv_backup_${scenario} TIER ci SCRIPT backup.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
     henge_waits(15 kv_backup_${scenario})
 endforeach()
-henge_integration_test(kv_shutdown TIER ci SANITIZED long
+henge_integration_test(kv_shutdown TIER ci
     SCRIPT process.py ARGUMENTS $<TARGET_FILE:example_kv> shutdown)
 henge_waits(20 kv_shutdown)
 foreach(scenario many_descriptors permissions)
     henge_integration_test(kv_${scenario} TIER ci
         SCRIPT process.py ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
 endforeach()
-henge_integration_test(kv_settings TIER ci SANITIZED long
+henge_integration_test(kv_settings TIER ci
     SCRIPT settings.py ARGUMENTS $<TARGET_FILE:example_kv>)
-henge_integration_test(kv_volumes TIER ci SANITIZED long
+henge_integration_test(kv_volumes TIER ci
     SCRIPT volumes.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_waits(25 kv_volumes)
-henge_integration_test(kv_gossip_replacement TIER ci SANITIZED long
+henge_integration_test(kv_gossip_replacement TIER ci
     SCRIPT gossip_replacement.py ARGUMENTS $<TARGET_FILE:example_kv>)
-henge_integration_test(kv_gossip_storage TIER ci SANITIZED long
+henge_integration_test(kv_gossip_storage TIER ci
     SCRIPT gossip_storage.py ARGUMENTS $<TARGET_FILE:example_kv>)
-henge_integration_test(kv_gossip_copies TIER ci SANITIZED long
+henge_integration_test(kv_gossip_copies TIER ci
     SCRIPT gossip_copies.py ARGUMENTS $<TARGET_FILE:example_kv>)
-henge_integration_test(kv_gossip_tombstones TIER ci SANITIZED long
+henge_integration_test(kv_gossip_tombstones TIER ci
     SCRIPT gossip_tombstones.py ARGUMENTS $<TARGET_FILE:kv_hurried>)
 henge_waits(10 kv_gossip_replacement kv_gossip_storage kv_gossip_copies kv_gossip_tombstones)
-henge_integration_test(kv_deployment TIER ci SANITIZED long
+henge_integration_test(kv_deployment TIER ci
     SCRIPT deployment.py ARGUMENTS $<TARGET_FILE:example_kv> restart)
 henge_waits(30 kv_deployment)
 # A random flip can make LMDB fault, which a sanitizer reports before kv can handle it.
@@ -101,18 +101,18 @@ henge_integration_test(kv_moves TIER quick
     ARGUMENTS --jobs=1 LINK PkgConfig::CRITERION)
 target_include_directories(kv_moves PRIVATE ${PROJECT_SOURCE_DIR}/include)
 foreach(scenario managed gossip)
-    henge_integration_test(kv_memory_${scenario} TIER ci SANITIZED long SCRIPT memory.py
+    henge_integration_test(kv_memory_${scenario} TIER ci SCRIPT memory.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
 endforeach()
 # A sanitizer needs far more address space than the limit that this test sets.
 if(HENGE_SANITIZE STREQUAL "")
-    henge_integration_test(kv_memory_exhausted TIER ci SANITIZED long SCRIPT memory.py
+    henge_integration_test(kv_memory_exhausted TIER ci SCRIPT memory.py
         ARGUMENTS $<TARGET_FILE:example_kv> exhausted)
 endif()
 henge_integration_test(kv_ordering TIER ci SCRIPT ordering.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_integration_test(kv_clients TIER ci SCRIPT clients.py ARGUMENTS $<TARGET_FILE:example_kv>)
 foreach(scenario managed gossip moving_slots)
-    henge_integration_test(kv_keys_${scenario} TIER ci SANITIZED long SCRIPT commands.py
+    henge_integration_test(kv_keys_${scenario} TIER ci SCRIPT commands.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
     henge_waits(10 kv_keys_${scenario})
 endforeach()
@@ -122,34 +122,34 @@ foreach(scenario commands sandbox modules)
 endforeach()
 # The object takes precedence over the static library that has Lua's interpreter.
 henge_kv_variant(kv_without_lua ${PROJECT_SOURCE_DIR}/replication/servers/frontend/scripting/no_interpreter.c)
-henge_integration_test(kv_scripts_without_lua TIER ci SANITIZED long SCRIPT scripts.py
+henge_integration_test(kv_scripts_without_lua TIER ci SCRIPT scripts.py
     ARGUMENTS $<TARGET_FILE:example_kv> without_lua $<TARGET_FILE:kv_without_lua>)
-henge_integration_test(kv_slow_patterns TIER ci SANITIZED long SCRIPT slow_patterns.py
+henge_integration_test(kv_slow_patterns TIER ci SCRIPT slow_patterns.py
     ARGUMENTS $<TARGET_FILE:example_kv>)
-henge_integration_test(kv_practice TIER ci SANITIZED long SCRIPT practice.sh
+henge_integration_test(kv_practice TIER ci SCRIPT practice.sh
     ARGUMENTS ${PROJECT_BINARY_DIR})
-henge_integration_test(kv_libraries TIER ci SANITIZED long SCRIPT libraries.py
+henge_integration_test(kv_libraries TIER ci SCRIPT libraries.py
     ARGUMENTS $<TARGET_FILE:example_kv> redis_py_lock redis_py_pipeline limits django_redis)
 foreach(scenario protected certificates intermediate_ca addresses)
-    henge_integration_test(kv_access_${scenario} TIER ci SANITIZED long SCRIPT access.py
+    henge_integration_test(kv_access_${scenario} TIER ci SCRIPT access.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
 endforeach()
 henge_waits(5 kv_access_protected kv_access_addresses)
 foreach(scenario credentials exposure clients)
-    henge_integration_test(kv_conditions_${scenario} TIER ci SANITIZED long SCRIPT conditions.py
+    henge_integration_test(kv_conditions_${scenario} TIER ci SCRIPT conditions.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
     henge_waits(15 kv_conditions_${scenario})
 endforeach()
-henge_integration_test(kv_last_replies TIER ci SANITIZED long
+henge_integration_test(kv_last_replies TIER ci
     SCRIPT last_replies.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_kv_variant(kv_held kv_held.c departure_may_stop henge_replica_stop)
 add_dependencies(integration_tests kv_held)
-henge_integration_test(kv_departure TIER ci SANITIZED long
+henge_integration_test(kv_departure TIER ci
     SCRIPT departure.py ARGUMENTS $<TARGET_FILE:kv_held>)
-henge_integration_test(kv_planned_stops TIER ci SANITIZED long
+henge_integration_test(kv_planned_stops TIER ci
     SCRIPT planned_stops.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_waits(10 kv_last_replies kv_departure kv_planned_stops)
-henge_integration_test(kv_migration TIER ci SANITIZED long
+henge_integration_test(kv_migration TIER ci
     SCRIPT migration.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_waits(20 kv_migration)
 foreach(scenario protocol ring clients)
@@ -166,7 +166,7 @@ list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/replication/servers/kv/)
 add_library(kv_store_objects OBJECT ${sources})
 target_include_directories(kv_store_objects PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(kv_store_objects PUBLIC daemon_parts henge_shared PkgConfig::LMDB Threads::Threads)
-henge_integration_test(kv_store_model TIER ci SANITIZED long
+henge_integration_test(kv_store_model TIER ci
     SOURCES store_model.c LINK kv_store_objects TIMEOUT 600)
 henge_integration_test(kv_store_damage TIER ci SOURCES store_damage.c LINK kv_store_objects
     ARGUMENTS ${kv_store_damage_arguments} TIMEOUT 600)
@@ -174,7 +174,7 @@ henge_integration_test(kv_store_groups TIER ci SOURCES store_groups.c LINK kv_st
 target_link_options(kv_store_damage PRIVATE LINKER:--wrap=mdb_txn_commit,--wrap=chain_estimate)
 target_link_options(kv_store_model PRIVATE
     LINKER:--wrap=mdb_txn_commit,--wrap=henge_ring_hash,--wrap=pread,--wrap=pwrite)
-henge_integration_test(kv_salvage TIER ci SANITIZED long SCRIPT salvage.py ARGUMENTS $<TARGET_FILE:example_kv>)
+henge_integration_test(kv_salvage TIER ci SCRIPT salvage.py ARGUMENTS $<TARGET_FILE:example_kv>)
 if(HENGE_SANITIZE STREQUAL "") # it preloads a library
     henge_integration_test(kv_wrong_clock TIER ci SCRIPT wrong_clock.py
         ARGUMENTS $<TARGET_FILE:example_kv> $<TARGET_FILE:wall_clock>)

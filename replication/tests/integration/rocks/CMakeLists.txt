@@ -11,11 +11,11 @@ target_include_directories(rocks_storage PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(rocks_storage PRIVATE daemon_parts henge_stores_shared PkgConfig::ROCKSDB)
 set(libraries rocks_storage daemon_parts henge_stores_shared PkgConfig::ROCKSDB Threads::Threads)
 foreach(test storage_check layouts reclaim worker)
-    henge_integration_test(rocks_${test} TIER ci SOURCES ${test}.c LINK ${libraries})
+    henge_integration_test(rocks_${test} TIER ci SANITIZED ci SOURCES ${test}.c LINK ${libraries})
 endforeach()
-henge_integration_test(rocks_damage TIER ci SANITIZED long
+henge_integration_test(rocks_damage TIER ci
     SOURCES damage.c bad_sectors.c LINK ${libraries})
-henge_integration_test(rocks_failures TIER ci SANITIZED long
+henge_integration_test(rocks_failures TIER ci
     SCRIPT run.py ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_waits(20 rocks_failures rocks_damage)
 foreach(scenario shutdown descriptors many_descriptors permissions)
@@ -23,22 +23,22 @@ foreach(scenario shutdown descriptors many_descriptors permissions)
         ARGUMENTS $<TARGET_FILE:example_rocks> ${scenario})
 endforeach()
 henge_waits(20 rocks_shutdown rocks_descriptors)
-henge_integration_test(rocks_settings TIER ci SANITIZED long SCRIPT ../kv/settings.py
+henge_integration_test(rocks_settings TIER ci SCRIPT ../kv/settings.py
     ARGUMENTS $<TARGET_FILE:example_rocks>)
-henge_integration_test(rocks_access TIER ci SANITIZED long SCRIPT ../kv/access.py
+henge_integration_test(rocks_access TIER ci SCRIPT ../kv/access.py
     ARGUMENTS $<TARGET_FILE:example_rocks> protected)
-henge_integration_test(rocks_last_replies TIER ci SANITIZED long SCRIPT ../kv/last_replies.py
+henge_integration_test(rocks_last_replies TIER ci SCRIPT ../kv/last_replies.py
     ARGUMENTS $<TARGET_FILE:example_rocks>)
-henge_integration_test(rocks_salvage TIER ci SANITIZED long SCRIPT ../kv/salvage.py
+henge_integration_test(rocks_salvage TIER ci SCRIPT ../kv/salvage.py
     ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_integration_test(rocks_scripts TIER ci SCRIPT ../kv/scripts.py
     ARGUMENTS $<TARGET_FILE:example_rocks> commands)
 set_property(TEST rocks_scripts APPEND PROPERTY ENVIRONMENT KV_SHARDS=2)
 henge_waits(5 rocks_access)
-henge_integration_test(rocks_planned_stops TIER ci SANITIZED long SCRIPT ../kv/planned_stops.py
+henge_integration_test(rocks_planned_stops TIER ci SCRIPT ../kv/planned_stops.py
     ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_waits(10 rocks_last_replies rocks_planned_stops)
-henge_integration_test(rocks_shards TIER ci SANITIZED long
+henge_integration_test(rocks_shards TIER ci
     SCRIPT shards.py ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_waits(10 rocks_shards)
 if(HENGE_SANITIZE STREQUAL "")
@@ -48,7 +48,7 @@ if(HENGE_SANITIZE STREQUAL "")
     henge_waits(10 rocks_bench_bare)
 endif()
 if(TARGET example_kv)
-    henge_integration_test(rolling_restart TIER ci SANITIZED long
+    henge_integration_test(rolling_restart TIER ci
         SCRIPT ${PROJECT_SOURCE_DIR}/replication/bench/growth/run
         ARGUMENTS $<TARGET_FILE:example_kv> $<TARGET_FILE:example_rocks>:2
             $<TARGET_FILE:example_rocks>:4 --restart --rate 100)

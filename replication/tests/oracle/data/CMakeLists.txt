@@ -15,16 +15,16 @@ target_link_options(data_oracle_objects PUBLIC LINKER:--wrap=henge_ring_hash) # 
 target_link_libraries(data_oracle PRIVATE replica)
 
 foreach(mode managed replica)
-    henge_sim_test(data_oracle_${mode}_sample TIER ci
+    henge_sim_test(data_oracle_${mode}_sample TIER ci SANITIZED ci
         PROGRAM data_oracle ARGUMENTS --${mode} --seeds 3)
 endforeach()
 
 henge_seeds(seeds 60)
-henge_sim_test(data_oracle_managed TIER ci SANITIZED long
+henge_sim_test(data_oracle_managed TIER ci
     PROGRAM data_oracle ARGUMENTS --managed --seeds ${seeds})
 
 henge_seeds(seeds 30)
-henge_sim_test(data_oracle_replica TIER ci SANITIZED long
+henge_sim_test(data_oracle_replica TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --seeds ${seeds})
 henge_sim_test(data_oracle_old_engine TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --only old_engine --seeds 2)
@@ -34,12 +34,12 @@ foreach(fault lost_writes rebuild wrong_clock)
         PROGRAM data_oracle ARGUMENTS --replica --only ${fault} --seeds ${seeds})
 endforeach()
 henge_seeds(seeds 30)
-henge_sim_test(data_oracle_restores TIER ci SANITIZED long
+henge_sim_test(data_oracle_restores TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --only restores --seeds ${seeds})
-henge_sim_test(data_oracle_restored_renewals TIER ci SANITIZED long
+henge_sim_test(data_oracle_restored_renewals TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --only restores --only expiry --seeds ${seeds})
 # Owners stay behind for as long as the overload lasts.
-henge_sim_test(data_oracle_overload_behind TIER ci SANITIZED long
+henge_sim_test(data_oracle_overload_behind TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --only overload --seed 16)
 # The restored member has a co-owner that is the primary of none of its keys.
 henge_sim_test(data_oracle_restores_quiet_owner TIER ci
@@ -48,26 +48,26 @@ henge_sim_test(data_oracle_restores_quiet_owner TIER ci
 henge_sim_test(data_oracle_repeated_verification TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --seed 175)
 # Keys without a quorum time out, and share their primary with healthy keys.
-henge_sim_test(data_oracle_outage_is_no_overload TIER ci SANITIZED long
+henge_sim_test(data_oracle_outage_is_no_overload TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --seed 432)
 henge_seeds(seeds 13)
-henge_sim_test(data_oracle_firewalls TIER ci SANITIZED long
+henge_sim_test(data_oracle_firewalls TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --only firewall_check --seeds ${seeds})
 henge_seeds(seeds 20)
-henge_sim_test(data_oracle_splits TIER ci SANITIZED long
+henge_sim_test(data_oracle_splits TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --only split_check --seeds ${seeds})
 henge_seeds(seeds 20)
 foreach(mode managed replica)
-    henge_sim_test(data_oracle_${mode}_partitions TIER ci SANITIZED long
+    henge_sim_test(data_oracle_${mode}_partitions TIER ci
         PROGRAM data_oracle ARGUMENTS --${mode} --partitions --seeds ${seeds})
 endforeach()
 henge_seeds(seeds 10)
 henge_sim_test(data_oracle_leases TIER ci PROGRAM data_oracle ARGUMENTS --leases --seeds ${seeds})
 henge_sim_test(data_oracle_damage TIER ci PROGRAM data_oracle ARGUMENTS --damage --seeds ${seeds})
-henge_sim_test(data_oracle_postpone TIER ci SANITIZED long
+henge_sim_test(data_oracle_postpone TIER ci
     PROGRAM data_oracle ARGUMENTS --postpone --seeds ${seeds})
 henge_seeds(seeds 20)
-henge_sim_test(data_oracle_walks TIER ci SANITIZED long
+henge_sim_test(data_oracle_walks TIER ci
     PROGRAM data_oracle ARGUMENTS --directed random_walk --seed 101 --seeds ${seeds})
 data_oracle_directs(replica/directed.c replica/expiry.c replica/leases.c replica/lists.c
     replica/pages.c replica/rebuilds.c)
