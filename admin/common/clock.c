@@ -23,13 +23,31 @@ void sleep_ms(unsigned ms) {
     (void)nanosleep(&pause, NULL);
 }
 
+static unsigned days_in_year(unsigned year) {
+    return year % 4 == 0 && (year % 100 != 0 || year % 400 == 0) ? 366 : 365;
+}
+
+static unsigned days_in_month(unsigned year, unsigned month) {
+    static const unsigned char days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+    return days[month - 1] + (month == 2 ? days_in_year(year) - 365 : 0);
+}
+
+/* Not gmtime_r, which takes libc's time zone lock. A child that the application forks meanwhile
+ * would inherit that lock, and hang as soon as it formats a time. */
 const char *time_text(uint64_t time_ms, char text_out[TIME_TEXT_BYTES]) {
-    struct tm parts;
-    time_t seconds = (time_t)(time_ms / 1000u);
-    if (gmtime_r(&seconds, &parts) == NULL) { /* the year does not fit into an int */
-        parts = (struct tm){.tm_mday = 1, .tm_year = 70};
+    constexpr uint64_t ms_per_day = 86400000;
+    constexpr uint64_t last_ms = 253402300799999; /* of the year 9999 */
+    time_ms = time_ms <= last_ms ? time_ms : last_ms;
+    unsigned days = (unsigned)(time_ms / ms_per_day), year = 1970, month = 1;
+    for (; days >= days_in_year(year); year++) {
+        days -= days_in_year(year);
     }
-    size_t used = strftime(text_out, TIME_TEXT_BYTES, "%Y-%m-%dT%H:%M:%S", &parts);
-    snprintf(text_out + used, TIME_TEXT_BYTES - used, ".%03uZ", (unsigned)(time_ms % 1000u));
+    for (; days >= days_in_month(year, month); month++) {
+        days -= days_in_month(year, month);
+    }
+    const unsigned ms = (unsigned)(time_ms % ms_per_day), seconds = ms / 1000;
+    snprintf(text_out, TIME_TEXT_BYTES, "%hu-%02hhu-%02hhuT%02u:%02u:%02u.%03uZ",
+             (unsigned short)year, (unsigned char)month, (unsigned char)(days + 1), seconds / 3600,
+             seconds / 60 % 60, seconds % 60, ms % 1000);
     return text_out;
 }

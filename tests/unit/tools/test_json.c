@@ -1,5 +1,6 @@
 /* The JSON documents have all documented keys. */
 #include "tests/unit/tools/fake_library.h"
+#include "admin/common/clock.h"
 #include "admin/common/json_tools.h"
 #include "admin/json/json_view.h"
 
@@ -7,6 +8,7 @@
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 static const struct henge_view *const no_view = NULL; /* the fake library does not use it */
 
@@ -325,4 +327,17 @@ Test(json, each_kind_of_event_has_its_own_keys) {
         json_event(&event),
         "{\"event\": \"name-conflict\", \"number\": 8, \"time_ms\": 1004, \"time\": \"1970-01-01T00:00:01.004Z\", \"name\": "
         "\"n1\", \"address\": \"127.0.0.1:3\", \"generation\": 9, \"version\": 0}\n");
+}
+
+Test(json, times_agree_with_libc) {
+    char expected[TIME_TEXT_BYTES], text[TIME_TEXT_BYTES];
+    /* Nearly every day until 2106, each at another time. */
+    for (time_t seconds = 0; seconds <= UINT32_MAX; seconds += 86413) {
+        struct tm parts;
+        strftime(expected, sizeof(expected), "%FT%T.999Z", gmtime_r(&seconds, &parts));
+        if (strcmp(time_text((uint64_t)seconds * 1000 + 999, text), expected) != 0) {
+            cr_assert_fail("%s instead of %s", text, expected);
+        }
+    }
+    cr_assert_str_eq(time_text(UINT64_MAX, text), "9999-12-31T23:59:59.999Z");
 }
