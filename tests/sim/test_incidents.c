@@ -279,6 +279,7 @@ Test(incidents, i21_a_member_that_restarts_into_a_returning_minority_has_changed
         waits(21);
         restart(3, seed);
         cr_expect_eq(counts_absence(1), seed == 0);
+        cr_expect_eq(counts_absence(3), seed == 0);
     }
 }
 
@@ -302,6 +303,36 @@ Test(incidents, i24_needs_a_majority_that_remembers) {
         crash(host);
     }
     cr_expect_not(waits(100));
+}
+
+/* The cut is one-way, so it might have leaked, and the newcomers may have been confirmed. */
+Test(incidents, i24_counts_newcomers_only_if_they_have_a_majority) {
+    for (int have_majority = 0; have_majority <= 1; have_majority++) {
+        begin(&checker_absences);
+        cut((struct sim_hosts){4, 2 + SPARES, 1}, (struct sim_hosts){0, 4, 1}, 10);
+        for (uint32_t host = HOSTS; host < HOSTS + SPARES; host++) {
+            start(host, 5);
+            watch.hosts[host].claims_majority = have_majority;
+        }
+        waits(2);
+        for (uint32_t host = 4; host < HOSTS + SPARES; host++) {
+            cr_expect_not(sees(host, 0, HENGE_DEAD));
+        }
+        cr_expect_eq(waits(100), have_majority);
+    }
+}
+
+Test(incidents, i25_a_newcomer_that_died_in_a_minority_may_be_listed) {
+    begin(&checker_claims);
+    split(3, 20);
+    waits(1);
+    start(HOSTS, 5);
+    waits(1);
+    crash(HOSTS);
+    waits(10);
+    cr_expect_eq(watch.incidents.sides.owners, HOSTS);
+    waits(60);
+    cr_expect_eq(watch.incidents.sides.owners, HOSTS + 1);
 }
 
 Test(incidents, i25_a_minority_cannot_grow_into_a_majority) {

@@ -235,8 +235,10 @@ void incident_sight(struct watch *watch, uint32_t host, uint32_t subject, uint8_
         own->list_ns = watch->now_ns;
         /* Until the sides have found each other, a process is on the side that it has joined. */
         own->contact_ns = time_later(own->contact_ns, sides->hosts[subject].contact_ns);
-        /* A process that was slow to find its cluster has been on a side of its own. */
-        if (watch->now_ns - watch->hosts[host].booted_ns > watch->dissemination_ns) {
+        /* A process that was slow to find its cluster has been on a side of its own, and one that
+         * has joined a returning side is away with it. */
+        if (watch->now_ns - watch->hosts[host].booted_ns > watch->dissemination_ns ||
+            sides->hosts[subject].contact_ns > watch->now_ns) {
             watch->incidents.is_hit[host] = true;
             watch->incidents.current.has_hit_owners |= own->is_owner;
         }

@@ -77,7 +77,10 @@ static enum listing next_listing(const struct true_sides *sides, const struct si
     case UNLISTED: {
         /* A minority admits no owner, but a node without the list founds a cluster of its own. */
         const bool is_held_back = host->place == PLACE_MINORITY && is_present(host, now_ns);
-        return host->is_owner && host->is_running && !is_held_back ? MAYBE_LISTED : UNLISTED;
+        /* Even one that has died there is on the lists once the sides have met. */
+        const bool is_inherited = host->is_newcomer && sides->cuts.count == 0;
+        return (host->is_owner && host->is_running && !is_held_back) || is_inherited ? MAYBE_LISTED
+                                                                                     : UNLISTED;
     }
     case MAYBE_LISTED:
         return host->place == PLACE_MAJORITY && now_ns - host->place_ns >= sides->notice_ns
@@ -118,6 +121,8 @@ void sides_update(struct true_sides *sides, uint64_t now_ns) {
         }
         host->place_ns = place == host->place ? host->place_ns : now_ns;
         host->place = place;
+        host->is_newcomer |= host->listing == UNLISTED && host->is_owner && host->is_running;
+        host->is_newcomer &= host->listing != SURELY_LISTED && !host->has_departed;
         host->listing = next_listing(sides, host, can_replace, now_ns);
         sides->owners += host->listing != UNLISTED;
     }

@@ -17,6 +17,7 @@ struct side_host {
     enum listing listing;
     bool is_owner;
     bool is_running;
+    bool is_newcomer;  /* it has run as an owner, but no majority need have confirmed it yet */
     bool has_list;     /* its process has joined one that had the list of owners */
     bool is_evicted;   /* its process, which may not know yet */
     bool has_departed; /* the majority knows that it has left or was evicted */
