@@ -1,6 +1,7 @@
 /* tools/sim/scenario/swarm_correlated.c - see swarm_correlated.h. */
 #include "tools/sim/scenario/swarm_correlated.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "tools/sim/scenario/swarm_sequence.h"
 
 enum { RECOVERY_PERIODS = 30, RECOVERY_MIN_S = 20, OVERLAPPING_MAX = 3 };
@@ -113,12 +114,17 @@ static void add_incident(struct drawing *drawing, uint64_t at_ns) {
     }
 }
 
+/* All other members repeat their questions to those behind the link. So, as the manual asks, even a
+ * small group gets the capacity of a third of the cluster. */
 static struct sim_action draw_uplink(struct drawing *drawing, uint64_t at_ns) {
-    const uint64_t bytes = draw(drawing, THIN_BYTES_MIN, THIN_BYTES_MAX);
+    const uint64_t each = draw(drawing, THIN_BYTES_MIN, THIN_BYTES_MAX);
+    const struct sim_hosts who = draw_group(drawing);
+    const uint64_t hosts = drawing->scenario->settings.hosts;
+    const uint64_t bytes = max_of(each, each * hosts / 3 / who.count);
     return (struct sim_action){
         .at_ns = at_ns,
         .kind = SIM_UPLINK,
-        .who = draw_group(drawing),
+        .who = who,
         .amount = (int64_t)(bytes * NS_PER_S / time_earlier(drawing->period_ns, NS_PER_S))};
 }
 
