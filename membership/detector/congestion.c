@@ -89,7 +89,6 @@ bool congestion_acked(struct detector *detector, const struct incoming *ack) {
     const struct timed_answer answer = {
         .round_trip_us = round_trip_us,
         .distance_us = distance_us(detector, ack->peer),
-        .peer = (uint16_t)peers_slot(&detector->peers, ack->peer),
         .is_first_try = delay->is_probed && sequence == detector->probes[0].sequence_direct};
     repeat_budget_heard(budget, clock.period_ns, clock.now_ns);
     const enum lateness lateness = zone_delay_judge(

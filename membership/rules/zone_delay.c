@@ -58,6 +58,7 @@ static void count_timely(struct zone_delay *delay, struct delay_clock clock) {
         delay->lead--;
     }
     delay->clear_until_ns = clock.now_ns + calm_ns(clock);
+    delay->timely_at_us = us_of(clock.now_ns);
 }
 
 /* A queue and a stalled peer both keep the pings in order. So if a later ping is answered while the
@@ -72,18 +73,21 @@ static enum lateness count_late(struct zone_delay *delay, struct timed_answer an
     const uint32_t us = answer.round_trip_us;
     const uint32_t since_last_us = us_of(clock.now_ns) - delay->late_at_us;
     delay->clear_until_ns = 0;
-    /* A peer that has stalled answers all of its pings together, which counts once. */
-    if (delay->lead > 0 && delay->late_peer == answer.peer && since_last_us < us) {
+    /* Pings that were in flight together are one sample of the delay. */
+    if (since_last_us < us) {
         return ANSWER_LATE;
     }
+    delay->late_at_us = us_of(clock.now_ns);
     /* Probes from before the delay do not show that it comes without loss. */
     if (since_last_us > calm_ns(clock) / NS_PER_US) {
         delay->first_tries = 0;
     }
+    /* A queue would have held up the timely answer too. */
+    if (us_of(clock.now_ns) - delay->timely_at_us < us) {
+        return ANSWER_LATE;
+    }
     const uint32_t standing_us = delay->lead > 0 ? min_of(delay->late_us, us) : us;
     delay->late_us = us;
-    delay->late_at_us = us_of(clock.now_ns);
-    delay->late_peer = answer.peer;
     delay->lead = (uint8_t)min_of(delay->lead + 1, (int)LATE_LEAD);
     if (delay->lead < lead_needed) {
         return ANSWER_LATE;

@@ -9,6 +9,8 @@
  *     the lead       By how many the late answers outnumber the timely ones. Some peers may merely
  *                    be distant, whereas a queue delays them all, so one late answer proves little.
  *                    It suffices if an earlier ping was lost, since a full queue does both.
+ *                    A queue keeps its order and lasts, unlike peers that stall. So late answers
+ *                    count once per round trip, and only if no timely one has overtaken them.
  *     the calm       How long the zone has been answering promptly.
  *
  * Once the lead is large enough, the smaller of the last two delays is the zone's *standing delay*,
@@ -46,12 +48,12 @@ struct zone_delay {
     uint8_t first_tries; /* consecutive regular probes whose first ping was answered */
     bool is_probed;      /* that of the latest one has not been yet */
     uint8_t lead;
-    uint16_t late_peer; /* of the last late answer, like the next two */
-    uint32_t late_us, late_at_us;
-    uint64_t clear_until_ns; /* a while after the latest answer; 0 if that was late */
-    uint64_t probed_ns;      /* when the latest regular probe started */
-    uint64_t doubted_ns;     /* when a peer last needed a check */
-    uint64_t lossy_ns;       /* when a check last lost a ping; 0 once the zone has recovered */
+    uint32_t late_us;                  /* of the last late answer that counted */
+    uint32_t late_at_us, timely_at_us; /* when the last sample of each kind arrived */
+    uint64_t clear_until_ns;           /* a while after the latest answer; 0 if that was late */
+    uint64_t probed_ns;                /* when the latest regular probe started */
+    uint64_t doubted_ns;               /* when a peer last needed a check */
+    uint64_t lossy_ns; /* when a check last lost a ping; 0 once the zone has recovered */
 };
 
 struct delay_clock {
@@ -61,8 +63,7 @@ struct delay_clock {
 struct timed_answer {
     uint32_t round_trip_us; /* not 0 */
     uint32_t distance_us;   /* the peer's own round-trip time, or 0 if unknown */
-    uint16_t peer;
-    bool is_first_try; /* it answers the first ping of the latest regular probe */
+    bool is_first_try;      /* it answers the first ping of the latest regular probe */
 };
 
 enum lateness {
