@@ -5,11 +5,15 @@
 #include "membership/detector/detector_internal.h"
 
 #include "base/clock.h"
+#include "base/mutant.h"
 #include "henge/members.h"
 
 enum {
     ROUNDS_PER_PERIOD = 2,
     CLEAR_RETRIES_PER_PERIOD = 10,
+    /* Checks and probes after hints go first, on credit, and can keep the window in debt for good.
+     * Retries still get half of its floor. */
+    STARVED_PERIODS = 2,
     /* A connection costs as much as several pings, and helps only if datagrams stay blocked. */
     STREAM_PERIODS = 8,
     PROBER_CANDIDATES = 8
@@ -28,6 +32,9 @@ void path_retries_wake(struct detector *detector) {
 void path_retries_recovered(struct detector *detector, uint32_t budget, bool is_by_stream) {
     struct repeat_budget *paid = &detector->paths.budgets.of[budget];
     repeat_budget_answered(paid, detector->settings.period_ns, detector->now_ns);
+    if (!MUTANT(ANSWERS_EARN_NOTHING)) {
+        detector->paths.zones[budget].retried_ns = 0; /* the answer has paid for the next retry */
+    }
     if (congestion_is_ruled_out(detector, budget)) {
         (void)repeat_budget_reopen(paid, detector->now_ns);
     }
@@ -121,12 +128,18 @@ static const struct flagged_slot *next_in_zone(struct detector *detector, uint32
     return entry;
 }
 
+static bool are_retries_starved(const struct detector *detector, uint32_t index) {
+    const uint64_t wait_ns = STARVED_PERIODS * detector->settings.period_ns;
+    return detector->paths.zones[index].retried_ns + wait_ns <= detector->now_ns;
+}
+
 /* Timely answers from other peers show that the silent ones are not behind a congested link, so
  * their retries keep a higher rate than the budget's floor. */
 static bool is_retry_due(const struct detector *detector, uint32_t index) {
     const struct paths *paths = &detector->paths;
     const uint64_t now_ns = detector->now_ns, period_ns = detector->settings.period_ns;
     return repeat_budget_due_ns(&paths->budgets.of[index], period_ns) <= now_ns ||
+           are_retries_starved(detector, index) ||
            (congestion_is_ruled_out(detector, index) &&
             paths->zones[index].retried_ns + period_ns / CLEAR_RETRIES_PER_PERIOD <= now_ns);
 }
@@ -146,9 +159,13 @@ static void retry_zone(struct detector *detector, uint32_t index) {
             return;
         }
         zone->retry_slot = entry->slot + 1U;
+        struct repeat_budget *budget = &detector->paths.budgets.of[index];
+        if (are_retries_starved(detector, index)) {
+            repeat_budget_charge(budget, 1, period_ns, now_ns);
+        } else {
+            (void)repeat_budget_try(budget, 1, period_ns, now_ns); /* free at the higher rate */
+        }
         zone->retried_ns = now_ns;
-        /* A retry at the higher rate is free. */
-        (void)repeat_budget_try(&detector->paths.budgets.of[index], 1, period_ns, now_ns);
         retry(detector, *entry);
     }
 }

@@ -96,8 +96,13 @@ bool repeat_budget_take(struct repeat_budget *budget, uint32_t count, uint64_t p
     if (budget->window_ns > now_ns + BUDGET_WINDOW * period_ns && !MUTANT(REPEATS_UNLIMITED)) {
         return false;
     }
-    budget->window_ns = time_later(budget->window_ns, now_ns) + count * period_ns;
+    repeat_budget_charge(budget, count, period_ns, now_ns);
     return true;
+}
+
+void repeat_budget_charge(struct repeat_budget *budget, uint32_t count, uint64_t period_ns,
+                          uint64_t now_ns) {
+    budget->window_ns = time_later(budget->window_ns, now_ns) + count * period_ns;
 }
 
 bool repeat_budget_allows(struct repeat_budget *budget, uint32_t count, uint64_t period_ns,

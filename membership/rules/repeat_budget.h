@@ -87,6 +87,9 @@ bool repeat_budget_take(struct repeat_budget *budget, uint32_t count, uint64_t p
 /* The same for questions that are free unless the zone is congested. */
 bool repeat_budget_allows(struct repeat_budget *budget, uint32_t count, uint64_t period_ns,
                           uint64_t now_ns);
+/* Takes them even from a window that is in debt. The caller has to limit its own rate. */
+void repeat_budget_charge(struct repeat_budget *budget, uint32_t count, uint64_t period_ns,
+                          uint64_t now_ns);
 
 /* Takes `count` of the `size` questions in a full reserve. Returns false if too few are left. */
 bool repeat_budget_draw(struct repeat_budget *budget, uint32_t count, uint32_t size,

@@ -137,6 +137,23 @@ Test(budget, late_answers_limit_hinted_probes_but_not_periodic_ones) {
     cr_assert_gt(hinted_probes_in(5), 20);
 }
 
+/* The wrong hints keep the windows in debt. */
+Test(budget, hints_do_not_starve_the_retries_of_a_congested_zone) {
+    (void)cut(1, 2 * ZONES);
+    run_long(60);
+    world.latency_ns = 100 * NS_PER_MS;
+    const uint64_t broken = cut_peers;
+    for (uint32_t i = 0; i < 320; i++) {
+        cut_peers = i < 240 ? broken : 0;
+        hint(1 + ZONES + 2 * ZONES * (i % (PER_ZONE / 2)));
+        world.log_count = 0;
+        world_run(PERIOD / 10);
+        world.latency_ns += NS_PER_MS / 2; /* so that it never becomes usual */
+    }
+    cr_assert_gt(self->congestions, 0);
+    cr_assert_eq(unreachable_count(), 0);
+}
+
 Test(budget, a_congested_link_that_fails_is_noticed_quickly) {
     world.latency_ns = 200 * NS_PER_MS;
     (void)hinted_probes_in(20);
