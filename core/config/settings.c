@@ -214,7 +214,8 @@ static const struct setting settings[] = {
     TIME("gossip.window_ms", gossip_window_ms, 1, 0, 1000, CHANGES(PRESET(5, 5, 5)),
          "Time for which a new update waits to be batched with others. Raise it to send "
          "fewer packets; every hop is delayed by as much."),
-    NUMBER("gossip.packets_per_s", gossip_packets_per_s, 1, 100000, CHANGES(PRESET(100, 100, 100)),
+    NUMBER("gossip.packets_per_s", gossip_packets_per_s, 1, 100000,
+           CHANGES(PRESET(1000, 1000, 1000)),
            "Limit on this node's sustained gossip packet rate. Raise it if changes occur "
            "faster than they spread, at the cost of bandwidth; lower it to protect a slow "
            "link."),

@@ -177,7 +177,7 @@ struct henge_config {
     uint32_t gossip_tick_ms;
     /* gossip.window_ms: 0..1000 (5). How long a new update waits to be batched with others. */
     uint32_t gossip_window_ms;
-    /* gossip.packets_per_s: 1..100000 (100). Limit on this node's sustained gossip packet rate.
+    /* gossip.packets_per_s: 1..100000 (1000). Limit on this node's sustained gossip packet rate.
      * gossip.burst: 1..1024 (32). Packets that may be sent back to back before it applies. */
     uint32_t gossip_packets_per_s;
     uint32_t gossip_burst;

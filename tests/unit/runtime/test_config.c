@@ -31,7 +31,7 @@ static const struct number_key {
     {"gossip.fanout", 1, 16, 4},
     {"gossip.tick_ms", 10, 60000, 200},
     {"gossip.window_ms", 0, 1000, 5},
-    {"gossip.packets_per_s", 1, 100000, 100},
+    {"gossip.packets_per_s", 1, 100000, 1000},
     {"gossip.burst", 1, 1024, 32},
     {"datagram_bytes", 576, 1452, 1400},
     {"tombstone.hours", 1, 8760, 24},
