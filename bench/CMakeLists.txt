@@ -88,6 +88,8 @@ target_sources(bench_transfers PRIVATE transfers/clients.c transfers/cluster.c t
 target_link_options(bench_transfers PRIVATE LINKER:--wrap=write)
 henge_bench(cache/join LINK copier Threads::Threads)
 target_sources(bench_join PRIVATE ../examples/cache/record.c ../examples/cache/table.c)
+henge_bench(gossip/updates LINK sim)
+target_sources(bench_updates PRIVATE gossip/cases.c gossip/meter.c)
 henge_bench(packet/seal LINK io PkgConfig::SODIUM)
 henge_bench(packet/flood LINK runtime Threads::Threads)
 henge_bench(packet/wire LINK membership)
