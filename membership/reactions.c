@@ -51,6 +51,12 @@ static enum gossip_reduction reduction_of(const struct membership *membership,
     return cause->is_shared_death ? GOSSIP_SHARED_DEATH : GOSSIP_UNREDUCED;
 }
 
+static enum crossing crossing_of(const struct node_state *state, const struct merge_cause *cause) {
+    return cause->incoming != NULL && cause->incoming->header.type != MESSAGE_JOIN
+               ? targets_crossing_from(state, cause->incoming->header.source_name_hash)
+               : CROSSING_FULL;
+}
+
 /* Notifies a process that its name now belongs to another address, since it no longer receives
  * gossip. About LOSER_NOTIFIERS members cluster-wide send this notice. If all copies are lost, a
  * SYNC reaches the process. */
@@ -96,7 +102,7 @@ static void react_to_change(struct membership *membership, const struct merge_ca
     /* A member that is not in the table needs only its tombstone passed on. */
     if (transition->to == HELD_IN_TOMBSTONE) {
         if (cause->origin != MERGE_SYNC) {
-            gossip_tombstone(&membership->gossip, state, cause->update);
+            gossip_tombstone(&membership->gossip, state, cause->update, crossing_of(state, cause));
         }
         return;
     }
@@ -115,7 +121,7 @@ static void react_to_change(struct membership *membership, const struct merge_ca
     }
     if (should_gossip(membership, result, cause->origin)) {
         gossip_enqueue(&membership->gossip, state, result->slot, transition,
-                       reduction_of(membership, cause, transition));
+                       reduction_of(membership, cause, transition), crossing_of(state, cause));
     }
 }
 

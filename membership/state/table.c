@@ -12,6 +12,7 @@ void table_init(struct table *table, struct memory *memory, struct record_pool *
                             .max = max < TABLE_SLOTS_MAX ? max : TABLE_SLOTS_MAX,
                             .free_first = NO_SLOT,
                             .record_pool = pool,
+                            .zone_sizes = map_of(memory, TAG),
                             .lowest_generation = UINT64_MAX,
                             .fingerprint_since_ns = now_ns};
 }
@@ -34,6 +35,7 @@ void table_deinit(struct table *table) {
     }
     memory_release(table->memory, table->slots, block_bytes(table->capacity), TAG);
     name_index_deinit(&table->by_name, table->memory, TAG);
+    map_deinit(&table->zone_sizes);
 }
 
 static bool grow(struct table *table) {
@@ -144,10 +146,29 @@ bool table_is_near(const struct table *table, uint32_t slot) {
            table->own.record->zone_number == table_member(table, slot)->record->zone_number;
 }
 
+uint32_t table_zone_size(const struct table *table, uint32_t slot) {
+    const uint32_t *size =
+        map_find(&table->zone_sizes, table_member(table, slot)->record->zone_number);
+    return size != NULL ? *size : 0;
+}
+
+static void count_in_zone(struct table *table, uint32_t slot, bool is_added) {
+    const uint32_t zone = table_member(table, slot)->record->zone_number;
+    uint32_t *size = map_find(&table->zone_sizes, zone);
+    if (size == NULL) {
+        (void)(is_added && map_set(&table->zone_sizes, zone, 1));
+    } else if (is_added) {
+        ++*size;
+    } else if (--*size == 0) {
+        (void)map_remove(&table->zone_sizes, zone);
+    }
+}
+
 static void live_add(struct table *table, uint32_t slot) {
     if (slot == 0) {
         return;
     }
+    count_in_zone(table, slot, true);
     table->live[table->live_count++] = (uint16_t)slot;
     if (table_is_near(table, slot)) {
         live_swap(table, table->near_count++, table->live_count - 1);
@@ -158,6 +179,7 @@ static void live_remove(struct table *table, uint32_t slot) {
     if (slot == 0) {
         return;
     }
+    count_in_zone(table, slot, false);
     uint32_t position = slot_search(table->live, table->live_count, (uint16_t)slot);
     ASSERT(position < table->live_count);
     if (position < table->near_count) {

@@ -5,7 +5,7 @@
  *     slot 1..     one member each; the number stays the same while the member is known
  *
  * A forgotten member's slot is reused only after table_slot_free. The arrays grow by an eighth, up
- * to `max`, when a new member arrives; nothing else allocates. Members are modified only through
+ * to `max`, when a new member arrives; nothing else needs memory. Members are modified only through
  * merge.h, and change.c brackets each change with table_uncount and table_count.
  *
  * A simulation of ten thousand nodes holds 10^8 slots, so each takes only 8 bytes, plus 2 in the
@@ -14,6 +14,7 @@
 #ifndef MEMBERSHIP_STATE_TABLE_H
 #define MEMBERSHIP_STATE_TABLE_H
 
+#include "base/map.h"
 #include "base/names.h"
 #include "base/random.h"
 #include "membership/rules/limits.h"
@@ -42,9 +43,10 @@ struct table {
     struct slot *slots;
     uint16_t *live; /* the slots of ALIVE and SUSPECT members, excluding this node */
     uint32_t live_count;
-    uint32_t near_count; /* live[0..near_count) are in this node's zone */
-    bool is_zone_blind;  /* all members count as near */
-    uint32_t count;      /* slots used so far */
+    uint32_t near_count;   /* live[0..near_count) are in this node's zone */
+    bool is_zone_blind;    /* all members count as near */
+    struct map zone_sizes; /* see table_zone_size */
+    uint32_t count;        /* slots used so far */
     uint32_t capacity, max;
     uint32_t expected; /* slots to preallocate, or 0 if unknown; set after table_init */
     uint32_t free_first;
@@ -163,6 +165,9 @@ uint32_t table_pick_far(struct table *table, struct random *random, uint32_t *sl
                         uint32_t count);
 /* True if this live member is in this node's zone. */
 bool table_is_near(const struct table *table, uint32_t slot);
+/* The number of live members in this member's zone, excluding this node. It is too low if an
+ * allocation has failed. */
+uint32_t table_zone_size(const struct table *table, uint32_t slot);
 /* Repartitions the live list after this node has changed its zone. */
 void table_rezone(struct table *table);
 uint32_t table_bucket(uint64_t name_hash);

@@ -1,6 +1,7 @@
 /* membership/state/targets.c - see targets.h. */
 #include "membership/state/targets.h"
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "membership/state/node_state.h"
 #include <string.h>
 
@@ -113,7 +114,7 @@ static const struct successors *recipients_of(struct node_state *state, bool is_
 /* How many of `count` copies cross zones: a quarter, and at least one, but on average no more than
  * with uniformly random targets. If this zone is too small for its share, the excess crosses
  * too. */
-static uint32_t crossing(struct node_state *state, uint32_t count) {
+static uint32_t far_share(struct node_state *state, uint32_t count) {
     const struct table *table = &state->table;
     uint32_t far = table->live_count - table->near_count;
     if (far == 0 || count == 0) {
@@ -131,6 +132,26 @@ static uint32_t crossing(struct node_state *state, uint32_t count) {
     return wanted > far ? far : wanted;
 }
 
+enum crossing targets_crossing_from(const struct node_state *state, uint64_t sender) {
+    const uint32_t slot = table_find(&state->table, sender);
+    return slot != NO_SLOT && slot != 0 && table_is_near(&state->table, slot) ? CROSSING_THINNED
+                                                                              : CROSSING_FULL;
+}
+
+/* Removes most of these targets in other zones (see targets.h). Returns how many remain. */
+static uint32_t thin_out(struct node_state *state, uint32_t *slots, uint32_t count) {
+    const struct table *table = &state->table;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        const uint32_t smaller = min_of(table->near_count + 1, table_zone_size(table, slots[i]));
+        if (smaller <= CROSSING_MEMBERS ||
+            random_below(&state->random, smaller) < CROSSING_MEMBERS) {
+            slots[kept++] = slots[i];
+        }
+    }
+    return kept;
+}
+
 static bool is_among(const uint32_t *slots, uint32_t count, uint32_t slot) {
     while (count > 0 && slots[count - 1] != slot) {
         count--;
@@ -138,11 +159,15 @@ static bool is_among(const uint32_t *slots, uint32_t count, uint32_t slot) {
     return count > 0;
 }
 
-uint32_t targets_first(struct node_state *state, uint32_t count, uint32_t *slots_out) {
+uint32_t targets_first(struct node_state *state, uint32_t count, enum crossing crossing,
+                       uint32_t *slots_out) {
     struct table *table = &state->table;
-    uint32_t cross = crossing(state, count);
-    uint32_t near = table_pick_near(table, &state->random, slots_out, count - cross);
-    count = near + table_pick_far(table, &state->random, slots_out + near, cross);
+    uint32_t far_slots[FANOUT_MAX];
+    uint32_t far = table_pick_far(table, &state->random, far_slots, far_share(state, count));
+    far = crossing == CROSSING_THINNED ? thin_out(state, far_slots, far) : far;
+    const uint32_t near = table_pick_near(table, &state->random, slots_out, count - far);
+    memcpy(slots_out + near, far_slots, far * sizeof(*far_slots));
+    count = near + far;
     if (count > 1) {
         struct successors scratch;
         uint32_t successor = recipients_of(state, near > 0, 1, &scratch)->slots[0];
@@ -201,7 +226,6 @@ static uint32_t take(const struct successors *list, uint32_t all, uint32_t offse
 
 uint32_t targets_successors(struct node_state *state, uint32_t sent, bool has_first, uint32_t count,
                             uint32_t *slots_out) {
-    uint32_t cross = crossing(state, count), near = count - cross;
     bool has_zones = state->table.near_count < state->table.live_count;
     uint32_t near_sent = has_zones ? sent * NEAR_SHARE / NEAR_OF : sent;
     uint32_t far_sent = sent - near_sent;
@@ -211,13 +235,18 @@ uint32_t targets_successors(struct node_state *state, uint32_t sent, bool has_fi
         far_sent += has_first;
     }
     struct successors scratch;
+    uint32_t far_slots[FANOUT_MAX], far = far_share(state, count);
+    uint32_t near = count - far;
+    if (far > 0) {
+        const uint32_t chosen = take(recipients_of(state, false, far_sent + far, &scratch),
+                                     population(state, false), far_sent, far, far_slots);
+        far = thin_out(state, far_slots, chosen);
+        near += chosen - far;
+    }
     near = take(recipients_of(state, true, near_sent + near, &scratch), population(state, true),
                 near_sent, near, slots_out);
-    if (cross == 0) {
-        return near;
-    }
-    return near + take(recipients_of(state, false, far_sent + cross, &scratch),
-                       population(state, false), far_sent, cross, slots_out + near);
+    memcpy(slots_out + near, far_slots, far * sizeof(*far_slots));
+    return near + far;
 }
 
 uint32_t targets_nearest(struct node_state *state, uint32_t *slots_out) {

@@ -15,6 +15,7 @@ struct broadcast {
     uint64_t due_ns;
     uint32_t copies;   /* sent */
     uint32_t received; /* copies received from other members */
+    enum crossing crossing;
     uint8_t payload[];
 };
 
@@ -172,15 +173,17 @@ static void evict_if_full(struct broadcasts *broadcasts, uint64_t origin) {
 
 /* Returns false if out of memory. */
 static bool forward(struct broadcasts *broadcasts, const struct node_state *state,
-                    const struct wire_broadcast *wire) {
+                    const struct wire_broadcast *wire, enum crossing crossing) {
     struct broadcast *broadcast = memory_alloc(
         broadcasts->memory, sizeof(*broadcast) + wire->payload_bytes, HENGE_MEMORY_MEMBER);
     if (broadcast == NULL) {
         return false;
     }
     evict_if_full(broadcasts, wire->origin);
-    *broadcast = (struct broadcast){
-        .wire = *wire, .due_ns = state->now_ns, .received = wire->origin != state->name_hash};
+    *broadcast = (struct broadcast){.wire = *wire,
+                                    .due_ns = state->now_ns,
+                                    .received = wire->origin != state->name_hash,
+                                    .crossing = crossing};
     broadcast->wire.payload = broadcast->payload;
     if (wire->payload_bytes > 0) {
         memcpy(broadcast->payload, wire->payload, wire->payload_bytes);
@@ -210,7 +213,7 @@ bool broadcast_send(struct broadcasts *broadcasts, struct node_state *state, con
                                         .sequence = broadcasts->sequence + 1,
                                         .payload = payload,
                                         .payload_bytes = (uint16_t)payload_bytes};
-    if (node_state_is_active(state) && !forward(broadcasts, state, &wire)) {
+    if (node_state_is_active(state) && !forward(broadcasts, state, &wire, CROSSING_FULL)) {
         return false;
     }
     broadcasts->sequence++;
@@ -219,7 +222,7 @@ bool broadcast_send(struct broadcasts *broadcasts, struct node_state *state, con
 }
 
 static void apply(struct broadcasts *broadcasts, struct node_state *state,
-                  const struct wire_broadcast *wire) {
+                  const struct wire_broadcast *wire, uint64_t sender) {
     struct broadcast *known = find(broadcasts, wire);
     if (known != NULL) {
         known->received++;
@@ -234,7 +237,8 @@ static void apply(struct broadcasts *broadcasts, struct node_state *state,
         return;
     }
     deliver(state, wire, slot);
-    (void)forward(broadcasts, state, wire); /* on failure, other members forward it */
+    /* On failure, other members forward it. */
+    (void)forward(broadcasts, state, wire, targets_crossing_from(state, sender));
 }
 
 void broadcast_receive(struct broadcasts *broadcasts, struct node_state *state,
@@ -252,7 +256,7 @@ void broadcast_receive(struct broadcasts *broadcasts, struct node_state *state,
     }
     for (uint32_t i = 0; i < count && wire_broadcast_get(&incoming->reader, &wire); i++) {
         if (node_state_is_active(state)) {
-            apply(broadcasts, state, &wire);
+            apply(broadcasts, state, &wire, incoming->header.source_name_hash);
         }
     }
     incoming_trailing(state, incoming);
@@ -295,12 +299,14 @@ static uint32_t copies_limit(const struct node_state *state) {
     return gossip_copies(table_size(&state->table), state->settings.fanout);
 }
 
-static uint32_t choose_targets(struct node_state *state, uint32_t copies, uint32_t *slots_out) {
+static uint32_t choose_targets(struct node_state *state, const struct broadcast *broadcast,
+                               uint32_t *slots_out) {
+    const uint32_t copies = broadcast->copies;
     const uint32_t live = state->table.live_count, fanout = state->settings.fanout;
     const uint32_t first = live < fanout ? live : fanout;
     const uint32_t limit = copies_limit(state);
     if (copies == 0) {
-        return targets_first(state, first, slots_out);
+        return targets_first(state, first, broadcast->crossing, slots_out);
     }
     const uint32_t left = copies < limit ? limit - copies : fanout;
     return targets_successors(state, copies > first ? copies - first : 0, true,
@@ -341,7 +347,7 @@ static void send_wave(struct broadcasts *broadcasts, struct node_state *state,
         end(broadcasts, first);
         return;
     }
-    const uint32_t count = choose_targets(state, first->copies, slots);
+    const uint32_t count = choose_targets(state, first, slots);
     while (copies < count && token_bucket_take(&broadcasts->packets, state->now_ns)) {
         const struct member *member = member_at(state, slots[copies]);
         if (!message_copy(state, packet.message, packet.bytes, &member->record->address,

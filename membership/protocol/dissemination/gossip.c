@@ -136,6 +136,7 @@ static void enqueue(struct gossip *gossip, struct node_state *state, uint32_t id
     struct gossip_entry *entry = &gossip->entries[id];
     if (entry->is_queued) {
         wanted.is_full |= entry->is_full;
+        wanted.crossing |= entry->crossing && entry->transmissions == 0;
         /* If the replaced update had to reach every member, so does this one. */
         if (entry->waves == 0) {
             wanted.waves = 0;
@@ -161,8 +162,8 @@ static void enqueue_slot(struct gossip *gossip, struct node_state *state, uint32
     }
 }
 
-void gossip_tombstone(struct gossip *gossip, struct node_state *state,
-                      const struct update *update) {
+void gossip_tombstone(struct gossip *gossip, struct node_state *state, const struct update *update,
+                      enum crossing crossing) {
     uint32_t id = gossip->tombstone_next;
     if (!memory_grow_array(gossip->memory, &gossip->tombstone_updates, &gossip->tombstone_capacity,
                            id, TOMBSTONE_UPDATES_MAX, sizeof(*update), HENGE_MEMORY_MEMBER) ||
@@ -172,7 +173,7 @@ void gossip_tombstone(struct gossip *gossip, struct node_state *state,
     gossip->tombstone_next = (id + 1) % TOMBSTONE_UPDATES_MAX;
     gossip->tombstone_updates[id] = *update;
     gossip->tombstone_updates[id].encoded = NULL;
-    enqueue(gossip, state, id, (struct gossip_entry){.class = GOSSIP_STATUS});
+    enqueue(gossip, state, id, (struct gossip_entry){.class = GOSSIP_STATUS, .crossing = crossing});
 }
 
 /* Sets the class and the number of waves (see gossip.h). */
@@ -190,16 +191,18 @@ static void set_waves(const struct node_state *state, uint8_t status,
     } else if (reduction == GOSSIP_SHARED_DEATH) {
         entry->waves = 2;
         /* Skips the first wave, whose targets are random. */
-        entry->transmissions = gossip_first_width(state) & 0xffu;
+        entry->transmissions = gossip_first_width(state) & 0x7fu;
         entry->class = GOSSIP_LATER;
     }
 }
 
 void gossip_enqueue(struct gossip *gossip, struct node_state *state, uint32_t slot,
-                    const struct member_transition *transition, enum gossip_reduction reduction) {
+                    const struct member_transition *transition, enum gossip_reduction reduction,
+                    enum crossing crossing) {
     const uint8_t status = member_at(state, slot)->status;
     const bool is_revived = transition_revives_slot(transition);
     struct gossip_entry entry = {.class = GOSSIP_STATUS,
+                                 .crossing = crossing,
                                  .is_full = transition->has_new_payload || is_revived};
     if (status == HENGE_LEFT) {
         entry.class = GOSSIP_OWN;
@@ -215,11 +218,11 @@ void gossip_enqueue(struct gossip *gossip, struct node_state *state, uint32_t sl
 
 void gossip_repeat(struct gossip *gossip, struct node_state *state, uint32_t slot) {
     static const struct member_transition unchanged;
-    gossip_enqueue(gossip, state, slot, &unchanged, GOSSIP_UNREDUCED);
+    gossip_enqueue(gossip, state, slot, &unchanged, GOSSIP_UNREDUCED, CROSSING_FULL);
 }
 
 void gossip_enqueue_own(struct gossip *gossip, struct node_state *state) {
-    struct gossip_entry entry = {.class = GOSSIP_OWN, .is_full = true};
+    struct gossip_entry entry = {.class = GOSSIP_OWN, .crossing = CROSSING_FULL, .is_full = true};
     enqueue_slot(gossip, state, 0, entry);
 }
 

@@ -35,7 +35,7 @@
 #include "base/map.h"
 #include "membership/rules/token_bucket.h"
 #include "membership/state/merge.h"
-#include "membership/state/table.h"
+#include "membership/state/targets.h"
 
 enum gossip_class {
     GOSSIP_OWN = 0, /* this node's own updates, and members that leave */
@@ -57,7 +57,8 @@ struct gossip_entry {
     /* List links, or GOSSIP_NONE. `next` also links free entries. */
     uint16_t next, previous;
     uint16_t slot; /* the member; unused in tombstone entries */
-    uint8_t transmissions;
+    uint8_t transmissions : 7;
+    uint8_t crossing : 1;  /* enum crossing, for the first wave */
     uint8_t round;         /* the gossip.round in which it was last added to a packet */
     uint8_t is_queued : 1; /* in a list */
     uint8_t is_full : 1;   /* sent with the record */
@@ -102,12 +103,14 @@ void gossip_deinit(struct gossip *gossip);
 
 /* Queues the update that resulted from a merge. */
 void gossip_enqueue(struct gossip *gossip, struct node_state *state, uint32_t slot,
-                    const struct member_transition *transition, enum gossip_reduction reduction);
+                    const struct member_transition *transition, enum gossip_reduction reduction,
+                    enum crossing crossing);
 /* Queues a member's status again, as if it were new. */
 void gossip_repeat(struct gossip *gossip, struct node_state *state, uint32_t slot);
 /* Queues an update about this node, ahead of all others. */
 void gossip_enqueue_own(struct gossip *gossip, struct node_state *state);
-void gossip_tombstone(struct gossip *gossip, struct node_state *state, const struct update *update);
+void gossip_tombstone(struct gossip *gossip, struct node_state *state, const struct update *update,
+                      enum crossing crossing);
 /* Another node has sent an update that is already known here. */
 void gossip_feedback(struct gossip *gossip, struct node_state *state, uint32_t slot,
                      const struct update *update);

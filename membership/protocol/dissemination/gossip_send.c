@@ -31,6 +31,7 @@ struct packet {
     uint32_t own_count;
     size_t own_bytes;
     bool has_only_statuses;
+    enum crossing crossing; /* CROSSING_FULL if that applies to any of its updates */
 };
 
 /* The transmission limit at the current cluster size (dissemination_bound.h). */
@@ -96,6 +97,9 @@ static void collect(struct gossip *gossip, struct node_state *state, struct pack
         packet->ids[packet->count++] = id;
         packet->has_only_statuses &=
             gossip->entries[id].class == GOSSIP_STATUS || gossip->entries[id].class == GOSSIP_LATER;
+        if (gossip->entries[id].crossing == CROSSING_FULL) {
+            packet->crossing = CROSSING_FULL;
+        }
         if (gossip->entries[id].class == GOSSIP_OWN) {
             packet->own_count = packet->count;
             packet->own_bytes = bytes_written(writer);
@@ -121,6 +125,7 @@ static void fill(struct gossip *gossip, struct node_state *state, struct packet 
     bytes_put_u16(&writer, 0); /* the count, written below */
     packet->count = packet->own_count = 0;
     packet->has_only_statuses = true;
+    packet->crossing = CROSSING_THINNED;
     size_t quota = has_class(gossip, stage, GOSSIP_PAYLOAD)
                        ? capacity - capacity * STATUS_SHARE / STATUS_OF
                        : 0;
@@ -194,7 +199,7 @@ static void count_copies(struct gossip *gossip, struct node_state *state,
             continue;
         }
         gossip_entry_unlink(gossip, id);
-        entry->transmissions = (uint8_t)transmissions;
+        entry->transmissions = transmissions & 0x7fu;
         gossip_entry_link(gossip, id);
     }
 }
@@ -240,10 +245,11 @@ static uint32_t skipped_copies(const struct gossip *gossip, const struct node_st
 }
 
 static uint32_t wave_targets(struct gossip *gossip, struct node_state *state, struct stage stage,
-                             uint32_t *slots_out) {
+                             enum crossing crossing, uint32_t *slots_out) {
     uint32_t first = gossip_first_width(state);
     if (stage.first == 0) {
-        return targets_first(state, first - skipped_copies(gossip, state, stage), slots_out);
+        return targets_first(state, first - skipped_copies(gossip, state, stage), crossing,
+                             slots_out);
     }
     uint32_t sent = stage.first > first ? stage.first : first;
     /* A wave that contains only shared deaths is their first, so targets_first has not been
@@ -274,13 +280,13 @@ static bool send_wave(struct gossip *gossip, struct node_state *state, struct st
     if (!token_bucket_has(&gossip->bucket, state->now_ns)) {
         return false;
     }
-    uint32_t targets[2 * FANOUT_MAX];
-    uint32_t count = wave_targets(gossip, state, stage, targets);
     struct packet packet;
     fill(gossip, state, &packet, stage);
     if (packet.count == 0) {
         return false;
     }
+    uint32_t targets[2 * FANOUT_MAX];
+    const uint32_t count = wave_targets(gossip, state, stage, packet.crossing, targets);
     uint32_t copies = 0;
     while (copies < count && token_bucket_take(&gossip->bucket, state->now_ns) &&
            send_to(gossip, state, &packet, targets[copies])) {

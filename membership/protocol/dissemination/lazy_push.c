@@ -86,7 +86,7 @@ static void send_offers(struct node_state *state, uint32_t members, const uint32
 static void offer_first(struct lazy_push *push, struct node_state *state, uint32_t members) {
     uint32_t slots[FANOUT_MAX];
     push->offered_members = members;
-    const uint32_t count = targets_first(state, state->settings.fanout, slots);
+    const uint32_t count = targets_first(state, state->settings.fanout, CROSSING_FULL, slots);
     send_offers(state, members, slots, count);
     push->repeat_ns = state->now_ns + state->settings.gossip_tick_ns;
 }

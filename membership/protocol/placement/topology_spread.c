@@ -457,7 +457,7 @@ void topology_spread_receive(struct topology_spread *spread, struct node_state *
 /* The successor is among the targets, so without loss the push reaches every member. */
 static void push(struct topology_spread *spread, struct node_state *state) {
     uint32_t slots[FANOUT_MAX];
-    const uint32_t count = targets_first(state, spread->first_fanout, slots);
+    const uint32_t count = targets_first(state, spread->first_fanout, CROSSING_FULL, slots);
     const uint32_t first = spread->log.count > 0 ? spread->log.count - 1 : 0;
     for (uint32_t i = 0; i < count; i++) {
         const struct packet_target target = target_of(member_at(state, slots[i]));

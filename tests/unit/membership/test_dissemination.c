@@ -160,12 +160,15 @@ static void count_update(struct cluster *cluster, uint32_t subject) {
     cluster->filter = NULL;
 }
 
-Test(dissemination, a_quarter_of_the_copies_leaves_the_zone) {
+/* Each zone sends CROSSING_MEMBERS copies in each of three waves, and its first members a few more.
+ * A quarter of all copies would be 250. */
+Test(dissemination, few_copies_cross_between_large_zones) {
     struct cluster *cluster = cluster_create(603);
     cluster_form(cluster, 100);
     count_update(cluster, 8);
-    cr_assert_gt(across, (within + across) / 5);
-    cr_assert_lt(across, (within + across) / 3);
+    cr_assert_gt(across, 3 * CROSSING_MEMBERS);
+    cr_assert_lt(across, 10 * CROSSING_MEMBERS);
+    cr_assert_gt(within + across, 900, "the others stay in the zone");
     cluster_destroy(cluster);
 }
 
@@ -204,6 +207,9 @@ Test(dissemination, a_member_that_changes_its_zone_is_counted_there) {
     cluster_run(cluster, NS_PER_S);
     cr_assert_eq(cluster->nodes[4].membership->state.table.near_count, 10);
     cr_assert_eq(cluster->nodes[5].membership->state.table.near_count, 8);
+    cr_assert_eq(
+        table_zone_size(&cluster->nodes[5].membership->state.table, cluster_slot(cluster, 5, 3)),
+        11);
     for (uint32_t i = 0; i < 20; i++) {
         check_successors(cluster, i);
     }
@@ -269,7 +275,8 @@ Test(dissemination, status_leaves_room_for_payloads) {
     }
     uint32_t slot = membership_slots(membership) - 1;
     struct member_transition news = {.has_new_payload = true};
-    gossip_enqueue(&membership->gossip, &membership->state, slot, &news, GOSSIP_UNREDUCED);
+    gossip_enqueue(&membership->gossip, &membership->state, slot, &news, GOSSIP_UNREDUCED,
+                   CROSSING_FULL);
     cr_assert_eq(gossip_entry_of(&membership->gossip, slot)->class, GOSSIP_PAYLOAD);
     cluster->loss_permille = 1000;
     cluster->nodes[0].is_dirty = true;
