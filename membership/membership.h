@@ -48,8 +48,9 @@ void membership_reconfigure(struct membership *membership,
  * derived from wall clocks, and are accepted up to a year ahead of this one. */
 void membership_wall_set(struct membership *membership, uint64_t wall_ms, uint64_t now_ns);
 
-/* The three entry points: handle a packet, run expired timers, and get the next deadline. */
-void membership_receive(struct membership *membership, const uint8_t *message, size_t bytes,
+/* The three entry points: handle a packet, run expired timers, and get the next deadline.
+ * membership_receive returns false if the packet calls for no step before the current deadline. */
+bool membership_receive(struct membership *membership, const uint8_t *message, size_t bytes,
                         const struct packet_source *source, uint64_t now_ns, struct outbox *outbox);
 void membership_step(struct membership *membership, uint64_t now_ns, uint64_t watermark_ns,
                      struct outbox *outbox);

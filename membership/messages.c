@@ -73,8 +73,11 @@ static void apply_updates(struct membership *membership, struct incoming_message
     struct gossip_reply reply = {.count = 0};
     struct update update;
     struct record_fields fields;
+    incoming->is_duplicate = incoming->header.type == MESSAGE_GOSSIP;
     for (uint32_t i = 0; i < count; i++) {
         incoming_next(state, incoming, &update, &fields);
+        incoming->is_duplicate &=
+            update.notice.kind == NOTICE_NONE && merge_repeated_slot(state, &update) != NO_SLOT;
         struct merge_result result =
             membership_apply(membership, &update, &fields, origin, incoming);
         if (origin == MERGE_GOSSIP && result.outcome == MERGE_SAME) {
@@ -460,56 +463,54 @@ static void note_contact(struct membership *membership, const struct incoming_me
     }
 }
 
-void membership_receive(struct membership *membership, const uint8_t *message, size_t bytes,
-                        const struct packet_source *source, uint64_t now_ns,
-                        struct outbox *outbox) {
+/* Returns true if the message had only updates that this node already has. */
+static bool receive(struct membership *membership, const uint8_t *message, size_t bytes,
+                    const struct packet_source *source) {
     struct node_state *state = &membership->state;
-    state->now_ns = now_ns;
-    state->outbox = outbox;
     struct incoming_message incoming;
     if (!incoming_begin(&incoming, message, bytes, source)) {
         state->counters.malformed++;
-        return;
+        return false;
     }
     /* The message is addressed to an earlier or later incarnation of this node. */
     if (source->destination_generation != 0 &&
         source->destination_generation != member_generation(member_own(state))) {
         state->counters.misdirected++;
-        return;
+        return false;
     }
     const uint8_t type = incoming.header.type;
     /* A LOCATE has no replay protection, so it must not count as evidence that the sender is
      * alive. */
     if (type == MESSAGE_LOCATE) {
         receive_locate(membership, &incoming);
-        return;
+        return false;
     }
     if (!store_check_admits(&membership->store_check, state, &membership->join, &incoming)) {
-        return;
+        return false;
     }
     const bool is_join = type == MESSAGE_JOIN || type == MESSAGE_JOIN_REPLY;
     const bool is_identity = type == MESSAGE_IDENTITY_QUERY || type == MESSAGE_IDENTITY_REPLY;
     /* A message under this node's own name is either an echo or from another process with that
      * name. Only these types are needed to distinguish the two and resolve the conflict. */
     if (incoming.header.source_name_hash == state->name_hash && !is_join && !is_identity) {
-        return;
+        return false;
     }
     if (type != MESSAGE_JOIN &&
         release_check_ignores(&membership->release_check, state, &incoming.header)) {
-        return;
+        return false;
     }
     /* A process that has withdrawn only answers queries about its name. */
     if (state->has_withdrawn && type != MESSAGE_IDENTITY_QUERY) {
-        return;
+        return false;
     }
     /* The sender's generation is too far in the future, so one of the two clocks is wrong. This
      * node would reject the sender's records, so it must not send any either, or the membership
      * would be one-sided. */
     if (!merge_is_plausible(state, incoming.header.source_generation) && !is_join) {
         state->counters.updates_refused++;
-        return;
+        return false;
     }
-    state->isolation.received_ns = now_ns;
+    state->isolation.received_ns = state->now_ns;
     owners_heard(membership->owners, incoming.header.source_name_hash);
     note_contact(membership, &incoming);
     leave_resend(&membership->leave, state, &incoming);
@@ -517,4 +518,22 @@ void membership_receive(struct membership *membership, const uint8_t *message, s
     return_notices_contacted(&membership->return_notices, state, &incoming);
     incoming_end(state, &incoming);
     settle_first_start(membership);
+    return incoming.is_duplicate;
+}
+
+/* Nine in ten copies of an update are duplicates. They only show that their sender is running, which
+ * matters to a node that is joining or has doubts. Any other can wait for its next wave of gossip. */
+static bool may_skip_step(const struct membership *membership) {
+    const struct node_state *state = &membership->state;
+    return gossip_deadline(&membership->gossip) != TIME_NEVER &&
+           membership->join.state != JOIN_IN_PROGRESS && state->suspicions.count == 0 &&
+           state->isolation.failed == 0;
+}
+
+bool membership_receive(struct membership *membership, const uint8_t *message, size_t bytes,
+                        const struct packet_source *source, uint64_t now_ns,
+                        struct outbox *outbox) {
+    membership->state.now_ns = now_ns;
+    membership->state.outbox = outbox;
+    return !receive(membership, message, bytes, source) || !may_skip_step(membership);
 }

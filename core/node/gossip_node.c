@@ -241,11 +241,11 @@ void gossip_node_reconfigure(struct gossip_node *node, const struct gossip_node_
 
 /* Input and steps. */
 
-void gossip_node_receive(struct gossip_node *node, const uint8_t *message, size_t bytes,
+bool gossip_node_receive(struct gossip_node *node, const uint8_t *message, size_t bytes,
                          const struct packet_source *source, uint64_t now_ns,
                          struct outbox *outbox) {
     node->now_ns = now_ns;
-    membership_receive(node->membership, message, bytes, source, now_ns, outbox);
+    return membership_receive(node->membership, message, bytes, source, now_ns, outbox);
 }
 
 bool gossip_node_message(struct gossip_node *node, const struct role_message *message,

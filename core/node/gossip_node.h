@@ -197,7 +197,8 @@ void gossip_node_destroy(struct gossip_node *node);
 void gossip_node_reconfigure(struct gossip_node *node, const struct gossip_node_settings *wanted,
                              uint64_t now_ns);
 
-void gossip_node_receive(struct gossip_node *node, const uint8_t *message, size_t bytes,
+/* Returns true if the node needs a step. */
+bool gossip_node_receive(struct gossip_node *node, const uint8_t *message, size_t bytes,
                          const struct packet_source *source, uint64_t now_ns,
                          struct outbox *outbox);
 /* Handles REPORT, STREAM_PAYLOAD_DONE and STREAM_ENDED. Returns true if the node needs a step. */

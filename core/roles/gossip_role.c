@@ -68,17 +68,20 @@ static void on_packet(struct gossip_role *role, uint32_t id, struct buffer *buff
         struct packet_source source;
         role_loop_receive(loop, buffer, &source);
         loop->current = node;
+        bool needs_step = true;
         if (buffer->is_returned) {
             role_loop_send_back(loop);
         } else if (key_spread_takes(&role->keys, buffer)) {
             key_spread_receive(&role->keys, buffer, role->controls, now_ns);
         } else if (!store_links_receive(node, buffer->packet + SEAL_HEADER_BYTES,
                                         buffer->payload_bytes, &source)) {
-            gossip_node_receive(node->gossip, buffer->packet + SEAL_HEADER_BYTES,
-                                buffer->payload_bytes, &source, now_ns, &loop->outbox);
+            needs_step = gossip_node_receive(node->gossip, buffer->packet + SEAL_HEADER_BYTES,
+                                             buffer->payload_bytes, &source, now_ns, &loop->outbox);
             key_spread_notice(&role->keys, buffer, now_ns);
         }
-        role_loop_touch(loop, id);
+        if (needs_step) {
+            role_loop_touch(loop, id);
+        }
     }
     role_loop_return(loop, buffer);
 }

@@ -23,6 +23,42 @@ Test(dissemination, without_loss_the_first_wave_reaches_all) {
     cluster_destroy(cluster);
 }
 
+static uint8_t copy[MESSAGE_BYTES_MAX];
+static size_t copy_bytes;
+
+static bool keep_copy(struct cluster *, uint32_t, uint32_t, uint8_t *message, size_t bytes) {
+    if (message[0] == MESSAGE_GOSSIP) {
+        memcpy(copy, message, copy_bytes = bytes);
+    }
+    return false;
+}
+
+static uint8_t *no_buffer(void *, size_t *) {
+    return NULL;
+}
+
+static bool needs_step_after_copy(struct cluster *cluster) {
+    return membership_receive(cluster->nodes[1].membership, copy, copy_bytes,
+                              &(struct packet_source){.received_ns = cluster->now_ns},
+                              cluster->now_ns, &(struct outbox){.begin = no_buffer});
+}
+
+Test(dissemination, a_duplicate_needs_no_step_while_a_wave_is_due) {
+    struct cluster *cluster = cluster_create(614);
+    cluster_form(cluster, 10);
+    cluster_run(cluster, NS_PER_S);
+    cluster->filter = keep_copy;
+    cluster_set_weight(cluster, 2, 9);
+    cluster_run(cluster, 10 * NS_PER_MS);
+    cr_assert(needs_step_after_copy(cluster));
+    cr_assert_not(needs_step_after_copy(cluster));
+    cluster->nodes[1].is_dirty = true;
+    cluster->filter = NULL;
+    cluster_run(cluster, NS_PER_S);
+    cr_assert(needs_step_after_copy(cluster), "nothing else would publish its counters");
+    cluster_destroy(cluster);
+}
+
 static uint32_t packets_until(struct cluster *cluster, uint64_t after_ns) {
     cluster_reset_counts(cluster);
     cluster_run(cluster, after_ns);

@@ -74,12 +74,13 @@ static void receive(struct host *host, enum host_role to, struct packet *packet)
         packet->body[0] = UNKNOWN_TYPE;
     }
     if (to == HOST_GOSSIP) {
-        gossip_node_receive(host->gossip, packet->body, packet->bytes, &source, now_ns, &outbox);
+        host->roles[to].is_dirty |= gossip_node_receive(host->gossip, packet->body, packet->bytes,
+                                                        &source, now_ns, &outbox);
     } else {
         detector_receive(host->detector->detector, packet->body, packet->bytes, &source, now_ns,
                          &outbox);
+        host->roles[to].is_dirty = true;
     }
-    host->roles[to].is_dirty = true;
     scheduler_touch(host);
     bool is_from_client = packet->is_from_client;
     packet_free(packet);
