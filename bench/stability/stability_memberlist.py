@@ -1,13 +1,14 @@
 """The comparison with memberlist: its scenarios, and its program. See bench/peers/README.md."""
 import os
-import shutil
 import subprocess
 from pathlib import Path
 
 from tests.harness import ROOT
 from stability_cases import WRONG_RINGS, Case, Figure
 
-GO_PATH = Path("/usr/share/gocode")
+DEBIAN = Path(os.environ.get("HENGE_PEERS_ROOT", "/")).resolve()  # has Go and memberlist
+GO_PATH = DEBIAN / "usr/share/gocode"
+GO = DEBIAN / "usr/bin/go"
 CPU_WAIT = Figure("CPU wait, %", "cpu_wait_percent")
 CUT = [Figure("flagged", "impact.reachable.flagged"),
        Figure("deaths", "impact.reachable.dead"),
@@ -44,10 +45,10 @@ POLICY_CASES = [
 
 def build_memberlist() -> Path:
     """Returns a directory that looks like a build of henge, but whose daemon runs memberlist."""
-    if not shutil.which("go") or not (GO_PATH / "src/github.com/hashicorp/memberlist").exists():
+    if not GO.exists() or not (GO_PATH / "src/github.com/hashicorp/memberlist").exists():
         raise FileNotFoundError("Go or memberlist is not installed; run tools/setup --peers")
     build = ROOT / "build/peers/memberlist-daemon"
     settings = {"GOPATH": str(GO_PATH), "GO111MODULE": "off", "GOFLAGS": "", "GOPROXY": "off"}
-    subprocess.run(["go", "build", "-o", build / "tools/henged", "."], check=True,
+    subprocess.run([GO, "build", "-o", build / "tools/henged", "."], check=True,
                    cwd=ROOT / "bench/peers/memberlist/daemon", env=os.environ | settings)
     return build
