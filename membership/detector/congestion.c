@@ -105,7 +105,17 @@ bool congestion_is_ruled_out(const struct detector *detector, uint32_t index) {
            !path_budget_is_congested(detector, index) && !MUTANT(ANSWERS_EARN_NOTHING);
 }
 
-uint64_t congestion_timeout_ns(const struct detector *detector, const struct peer *peer) {
+static uint64_t thin_link_timeout_ns(const struct detector *detector, const struct peer *peer) {
+    if (peers_known(&detector->peers, peer)->zone == detector->settings.zone) {
+        return 0;
+    }
+    const uint64_t least_ns =
+        zone_delay_least_timeout_ns(&detector->paths.zones[zone_of(detector, peer)].delay,
+                                    detector->peers.probed.count + 1, detector->settings.period_ns);
+    return min_of(least_ns, detector->settings.timeout_max_ns);
+}
+
+static uint64_t standing_timeout_ns(const struct detector *detector, const struct peer *peer) {
     const uint32_t index = path_budget_index(detector, peers_slot(&detector->peers, peer));
     /* Any burst can fill a thin link's queue again, and a probe would fail before that showed. */
     if (!repeat_budget_was_congested(&detector->paths.budgets.of[index],
@@ -118,4 +128,8 @@ uint64_t congestion_timeout_ns(const struct detector *detector, const struct pee
                                     ? FAR_PERIODS * detector->settings.period_ns
                                     : detector->settings.timeout_max_ns;
     return min_of(standing_ns + standing_ns / 4, longest_ns);
+}
+
+uint64_t congestion_timeout_ns(const struct detector *detector, const struct peer *peer) {
+    return max_of(thin_link_timeout_ns(detector, peer), standing_timeout_ns(detector, peer));
 }

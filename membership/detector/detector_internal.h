@@ -431,7 +431,7 @@ void congestion_pinged(struct detector *detector, const struct incoming *ping);
 bool congestion_acked(struct detector *detector, const struct incoming *ack);
 /* Returns whether the latest answer of the zone with this budget is recent, and was timely. */
 bool congestion_is_ruled_out(const struct detector *detector, uint32_t index);
-/* The timeout that the recent congestion of the peer's zone calls for, or 0. */
+/* The timeout that a thin or recently congested link to the peer's zone calls for, or 0. */
 uint64_t congestion_timeout_ns(const struct detector *detector, const struct peer *peer);
 
 /* link_quality.c */

@@ -9,6 +9,11 @@
 /* The share of its distance from an answer that the baseline moves. It falls slowly, so that it
  * stays near the round trip of the zone's most distant peers. */
 enum { FAST_DIVISOR = 8, SLOW_DIVISOR = 64 };
+/* A ping and its answer, with all headers. The retries of one probe, which go through indirect
+ * probers and a stream, take about eight times as long. */
+enum { PROBE_BYTES = 300, QUEUED_ROUND_TRIPS = 8 };
+/* With this timeout a probe lasts for nearly a period, which is longer than a full queue. */
+enum { LEAST_TIMEOUT_PERCENT_MAX = 15 };
 
 static uint32_t us_of(uint64_t ns) {
     return (uint32_t)(ns / NS_PER_US);
@@ -122,6 +127,7 @@ static void move_baseline(struct zone_delay *delay, uint32_t us, uint32_t rise_d
 enum lateness zone_delay_judge(struct zone_delay *delay, struct timed_answer answer,
                                bool has_proved_thin, struct delay_clock clock) {
     ASSERT(answer.round_trip_us > 0);
+    delay->latest_us = answer.round_trip_us;
     confirm_baseline(delay, answer);
     if (answer.round_trip_us <= delay->usual_us + LATE_MARGIN_US) {
         count_timely(delay, clock);
@@ -150,6 +156,13 @@ void zone_delay_learn(struct zone_delay *delay, struct timed_answer answer, bool
     } else if ((is_lossless && answer.is_first_try) || (delay->lead == 0 && !is_congested)) {
         move_baseline(delay, us, SLOW_DIVISOR);
     }
+}
+
+uint64_t zone_delay_least_timeout_ns(const struct zone_delay *delay, uint32_t members,
+                                     uint64_t period_ns) {
+    const uint64_t thinnest_ns = period_ns * PROBE_BYTES / THIN_LINK_BYTES / max_of(members, 1U);
+    return min_of(QUEUED_ROUND_TRIPS * min_of(delay->latest_us * NS_PER_US, thinnest_ns),
+                  period_ns * LEAST_TIMEOUT_PERCENT_MAX / 100);
 }
 
 /* --- The calm --- */

@@ -36,14 +36,17 @@ enum {
     /* At the loss of an overloaded link, so many first pings are rarely answered in a row. */
     LOSSLESS_PROBES = 4,
     /* Each of three zones gets about three regular probes in this many periods. */
-    CALM_PERIODS = 10
+    CALM_PERIODS = 10,
+    /* The thinnest link that the manual allows carries this many bytes per period, for each member
+     * of the cluster. */
+    THIN_LINK_BYTES = 1000
 };
 
 enum baseline { BASELINE_ASSUMED, BASELINE_REJECTED, BASELINE_CONFIRMED };
 
 /* Start with all zero. */
 struct zone_delay {
-    uint32_t usual_us, standing_us;
+    uint32_t usual_us, standing_us, latest_us;
     uint8_t baseline;    /* enum baseline */
     uint8_t first_tries; /* consecutive regular probes whose first ping was answered */
     bool is_probed;      /* that of the latest one has not been yet */
@@ -88,6 +91,12 @@ enum lateness zone_delay_judge(struct zone_delay *delay, struct timed_answer ans
  * may take by the settings. */
 void zone_delay_learn(struct zone_delay *delay, struct timed_answer answer, bool is_congested,
                       uint32_t timeout_us, struct delay_clock clock);
+
+/* The least timeout for a ping, given that the latest round trip may have been spent in transmission
+ * on the thinnest link. A few packets ahead of the ping then multiply its delay, and the retries of
+ * a single probe would fill the queue. From 48 members, this is at most the usual minimum. */
+uint64_t zone_delay_least_timeout_ns(const struct zone_delay *delay, uint32_t members,
+                                     uint64_t period_ns);
 
 /* Returns true, once, if the last check that lost a ping was a while ago, and the zone has answered
  * promptly since. */

@@ -136,3 +136,11 @@ Test(zone_delay, a_silent_zone_does_not_recover) {
     now.now_ns += (CALM_PERIODS - 1) * now.period_ns;
     cr_assert_not(zone_delay_take_recovery(&delay, now));
 }
+
+Test(zone_delay, only_a_small_cluster_with_slow_answers_allows_for_a_thin_link) {
+    const struct zone_delay near = {.latest_us = 500}, slow = {.latest_us = 30000};
+    cr_assert_leq(zone_delay_least_timeout_ns(&near, 9, NS_PER_S), 50 * NS_PER_MS);
+    cr_assert_leq(zone_delay_least_timeout_ns(&slow, 48, NS_PER_S), 50 * NS_PER_MS);
+    cr_assert_eq(zone_delay_least_timeout_ns(&slow, 24, NS_PER_S), 100 * NS_PER_MS);
+    cr_assert_eq(zone_delay_least_timeout_ns(&slow, 9, NS_PER_S), 150 * NS_PER_MS);
+}
