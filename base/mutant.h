@@ -36,6 +36,7 @@ enum mutant {
     MUTANT_CONTACT_BY_EVERYBODY,
     MUTANT_GENERATION_OF_CLOCK,
     MUTANT_VERSION_BEFORE_GENERATION,
+    MUTANT_DECLINES_UNCOUNTED,
     MUTANT_BROADCAST_FORGOTTEN,
     /* One for each rule that confines a network fault; tests/sim/stability_mutants.c. */
     MUTANT_DEATH_UNCHALLENGED,

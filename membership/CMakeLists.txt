@@ -21,7 +21,10 @@ henge_room(membership
         protocol/dissemination/anti_entropy.c protocol/dissemination/broadcast.c
         protocol/dissemination/comparison.c protocol/dissemination/death_times.c
         protocol/dissemination/gossip.c protocol/dissemination/gossip_send.c
-        protocol/dissemination/lazy_push.c
+        protocol/dissemination/lazy_push.c protocol/dissemination/tree.c
+        protocol/dissemination/tree_delivery.c
+        protocol/dissemination/tree_head.c protocol/dissemination/tree_jobs.c
+        protocol/dissemination/tree_messages.c protocol/dissemination/tree_targets.c
         protocol/exchange/bulk_transfer.c protocol/exchange/identity_query.c
         protocol/exchange/message_io.c protocol/exchange/packed_snapshot.c protocol/exchange/pull.c
         protocol/exchange/snapshot.c protocol/exchange/stream_payload.c
@@ -44,7 +47,7 @@ henge_room(membership
         protocol/placement/ring_spread.c protocol/placement/topology_log.c
         protocol/placement/topology_spread.c
         rules/list_rank.c rules/majority.c rules/profile.c rules/removal_limits.c rules/verdict.c
-        rules/repeat_budget.c rules/zone_delay.c
+        rules/repeat_budget.c rules/send_window.c rules/zone_delay.c
         state/change.c state/cluster_merge.c state/dead_owners.c state/dissemination_bound.c
         state/forgetting.c state/installed_ring.c state/isolation.c state/leave_proof.c state/member_interning.c
         state/merge.c state/missing.c state/node_state.c state/owner_list.c
@@ -52,6 +55,7 @@ henge_room(membership
         state/record_pool.c state/reporter_limits.c state/known_stores.c state/store_ids.c state/store_marker.c state/suspicion.c
         state/suspicion_scan.c state/table.c state/targets.c
         state/tombstones.c state/topology_blob.c
-        wire/byte_delta.c wire/owners_wire.c wire/probe_wire.c wire/ring_wire.c wire/wire.c
+        wire/byte_delta.c wire/owners_wire.c wire/probe_wire.c wire/ring_wire.c
+        wire/tree_wire.c wire/wire.c
     # No fused multiply-add, so that simulations are reproducible across compilers and machines.
     OPTIONS -ffp-contract=off)

@@ -26,6 +26,7 @@ struct membership *membership_create(const struct membership_settings *settings,
     suspicions_init(state);
     challenges_init(&membership->challenges, state);
     gossip_init(&membership->gossip, state);
+    tree_init(&membership->tree, state);
     anti_entropy_init(&membership->anti_entropy, memory, pool);
     broadcasts_init(&membership->broadcasts, state);
     join_init(&membership->join, memory);
@@ -70,6 +71,7 @@ void membership_destroy(struct membership *membership) {
     anti_entropy_deinit(&membership->anti_entropy);
     broadcasts_deinit(&membership->broadcasts);
     suspicion_check_deinit(&membership->suspicion_check, state);
+    tree_deinit(&membership->tree, state);
     gossip_deinit(&membership->gossip);
     suspicions_deinit(&state->suspicions);
     record_release(state->record_pool, membership->hidden_choices);
@@ -88,6 +90,8 @@ void membership_reconfigure(struct membership *membership,
     token_bucket_change(&membership->gossip.bucket, settings->packets_per_s,
                         settings->packets_burst, now_ns);
     token_bucket_change(&membership->broadcasts.packets, settings->packets_per_s,
+                        settings->packets_burst, now_ns);
+    token_bucket_change(&membership->tree.jobs.sender.packets, settings->packets_per_s,
                         settings->packets_burst, now_ns);
     if (settings->rejoin_hold_ns == 0) {
         flap_damping_end(&membership->flap_damping);

@@ -50,6 +50,7 @@
 #include "membership/protocol/lifecycle/store_check.h"
 #include "membership/protocol/liveness/suspicion_check.h"
 #include "membership/protocol/placement/topology_spread.h"
+#include "membership/protocol/dissemination/tree.h"
 #include "membership/state/precedence.h"
 #include "membership/state/forgetting.h"
 #include "membership/state/leave_proof.h"
@@ -104,6 +105,7 @@ struct membership {
     struct store_check store_check;
     struct identity_queries identity_queries;
     struct suspicion_check suspicion_check;
+    struct tree tree;
     struct topology_spread *topology; /* NULL until it is needed */
 };
 

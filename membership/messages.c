@@ -98,6 +98,19 @@ static void receive_gossip(struct membership *membership, struct incoming_messag
     }
 }
 
+static void receive_tree(struct membership *membership, struct incoming_message *incoming) {
+    struct node_state *state = &membership->state;
+    struct wire_tree request;
+    if (!tree_receive(&membership->tree, state, incoming, &request)) {
+        return;
+    }
+    apply_updates(membership, incoming, request.count, MERGE_GOSSIP);
+    if ((request.flags & TREE_LAGGING) != 0) {
+        anti_entropy_lagging(&membership->anti_entropy, state);
+    }
+    tree_accept(&membership->tree, state, incoming, &request);
+}
+
 /* Anti-entropy. */
 
 static void receive_sync(struct membership *membership, struct incoming_message *incoming) {
@@ -400,6 +413,9 @@ static void dispatch(struct membership *membership, struct incoming_message *inc
     case MESSAGE_GOSSIP_REPLY:
         receive_gossip(membership, incoming);
         return;
+    case MESSAGE_TREE:
+        receive_tree(membership, incoming);
+        return;
     case MESSAGE_SYNC:
         receive_sync(membership, incoming);
         return;
@@ -521,13 +537,15 @@ static bool receive(struct membership *membership, const uint8_t *message, size_
     return incoming.is_duplicate;
 }
 
-/* Nine in ten copies of an update are duplicates. They only show that their sender is running, which
- * matters to a node that is joining or has doubts. Any other can wait for its next wave of gossip. */
+/* Nine in ten copies of a gossiped update are duplicates, and most answers on the tree leave others
+ * to wait for. They only show that their sender is running, which matters to a node that is joining
+ * or has doubts. Any other can wait for its next wave of gossip, or the tree's next timeout. */
 static bool may_skip_step(const struct membership *membership) {
     const struct node_state *state = &membership->state;
-    return gossip_deadline(&membership->gossip) != TIME_NEVER &&
-           membership->join.state != JOIN_IN_PROGRESS && state->suspicions.count == 0 &&
-           state->isolation.failed == 0;
+    const uint64_t next_ns =
+        time_earlier(gossip_deadline(&membership->gossip), membership->tree.due_ns);
+    return next_ns != TIME_NEVER && membership->join.state != JOIN_IN_PROGRESS &&
+           state->suspicions.count == 0 && state->isolation.failed == 0;
 }
 
 bool membership_receive(struct membership *membership, const uint8_t *message, size_t bytes,

@@ -186,6 +186,17 @@ static enum henge_status check(const struct membership *membership,
                : HENGE_FULL;
 }
 
+/* The tree needs lists that are nearly complete, which they are not while this node or a burst of
+ * others is joining. */
+static void announce_payload(struct membership *membership) {
+    struct node_state *state = &membership->state;
+    if (membership->join.state == JOIN_IN_PROGRESS ||
+        anti_entropy_is_paused(&membership->anti_entropy, state) ||
+        !tree_originate(&membership->tree, state)) {
+        gossip_enqueue_own(&membership->gossip, state);
+    }
+}
+
 /* `fields` may point into the strings of the current record. */
 static enum henge_status put_payload(struct membership *membership,
                                      const struct record_fields *fields) {
@@ -219,7 +230,7 @@ static enum henge_status put_payload(struct membership *membership,
     membership->is_health_dirty = false;
     struct liveness liveness = {member_generation(own), own->version, .status = own->status};
     merge_self(&membership->state, &liveness, record);
-    gossip_enqueue_own(&membership->gossip, &membership->state);
+    announce_payload(membership);
     return HENGE_OK;
 }
 

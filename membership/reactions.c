@@ -19,9 +19,16 @@ struct merge_cause {
 };
 
 /* True if this node should gossip the change. */
-static bool should_gossip(struct membership *membership, const struct merge_result *result,
-                          enum merge_origin origin) {
+static bool should_gossip(struct membership *membership, const struct merge_cause *cause,
+                          const struct merge_result *result) {
     const struct member_transition *transition = &result->transition;
+    const enum merge_origin origin = cause->origin;
+    /* The tree delivers a record by itself. But if it has overtaken the gossip about a change of
+     * liveness, this node would otherwise drop out of that. */
+    if (cause->incoming != NULL && cause->incoming->header.type == MESSAGE_TREE &&
+        transition_only_replaces_record(transition)) {
+        return false;
+    }
     /* Records from a snapshot or a sync are not gossiped, since other nodes can fetch them in the
      * same way. The exceptions cannot wait for that. A suspicion must reach the suspect, a revival
      * every node that considers the member dead, and a restart every node that is about to. */
@@ -119,7 +126,7 @@ static void react_to_change(struct membership *membership, const struct merge_ca
         !membership->refutation.is_suspected) {
         suspicion_check_reported(&membership->suspicion_check, state, result->slot);
     }
-    if (should_gossip(membership, result, cause->origin)) {
+    if (should_gossip(membership, cause, result)) {
         gossip_enqueue(&membership->gossip, state, result->slot, transition,
                        reduction_of(membership, cause, transition), crossing_of(state, cause));
     }

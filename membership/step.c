@@ -207,6 +207,7 @@ void membership_step(struct membership *membership, uint64_t now_ns, uint64_t wa
         broadcast_step(&membership->broadcasts, state);
         topology_step(membership);
         ring_spread_step(&membership->ring_spread, state);
+        tree_step(&membership->tree, state, membership->gossip.has_backlog);
     }
     membership->gossip.is_majority_in_doubt =
         membership->gossip.queued > 0 && membership_majority_is_in_doubt(membership);
@@ -248,6 +249,7 @@ uint64_t membership_deadline(const struct membership *membership) {
         is_gone ? TIME_NEVER : suspicions_deadline(&membership->state.suspicions),
         is_gone ? TIME_NEVER : lazy_push_deadline(&membership->lazy_push, &membership->state),
         is_gone ? TIME_NEVER : anti_entropy_deadline(&membership->anti_entropy, &membership->state),
+        is_gone ? TIME_NEVER : membership->tree.due_ns,
         is_gone ? TIME_NEVER : broadcast_deadline(&membership->broadcasts),
         is_gone ? TIME_NEVER
                 : partition_healing_deadline(&membership->partition_healing, &membership->state),

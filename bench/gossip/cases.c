@@ -105,6 +105,27 @@ static void with_cut(struct trial *trial, uint32_t) {
     update_alone(trial, origin);
 }
 
+/* Two thirds of each zone lose each other, and the last third reaches both. */
+static void with_cut_in_zones(struct trial *trial, uint32_t) {
+    const uint32_t third = trial->first_spare / 3;
+    for (uint32_t way = 0; way < 2; way++) {
+        sim_act(trial->meter.sim, &(struct sim_action){.kind = SIM_CUT,
+                                                       .who = {way * third, third, 1},
+                                                       .other = {(1 - way) * third, third, 1}});
+    }
+    update_alone(trial, pick(trial));
+}
+
+static void with_lossy_senders(struct trial *trial, uint32_t percent) {
+    const uint32_t origin = pick(trial);
+    for (uint32_t host = 0; host < trial->first_spare; host++) {
+        if (host != origin && random_below(&trial->random, 100) < percent) {
+            act(trial, SIM_LOSS_OUT, one(host), 80 * PPM_PER_PERCENT);
+        }
+    }
+    update_alone(trial, origin);
+}
+
 static void all_together(struct trial *trial, uint32_t) {
     for (uint32_t left = min_of(members_of(trial) - 1, (uint32_t)BURST_MAX); left > 0; left--) {
         update(trial, pick(trial));
@@ -132,6 +153,8 @@ const struct update_case update_cases[] = {
     {.name = "10% loss, and a tenth crash", .play = before_crashes, .amount = 10},
     {.name = "a tenth are joining", .play = during_joins, .amount = 10, .is_unpriced = true},
     {.name = "two zones lose each other", .play = with_cut},
+    {.name = "two racks lose each other", .play = with_cut_in_zones},
+    {.name = "a tenth lose 80% of their output", .play = with_lossy_senders, .amount = 10},
     {.name = "all update together", .play = all_together, .is_burst = true},
     {.name = "100 updates a second", .play = in_a_stream, .amount = 100, .is_burst = true},
     {.name = "a leave", .play = stop_one, .amount = SIM_LEAVE},

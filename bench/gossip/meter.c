@@ -42,6 +42,9 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
 
 static bool is_metered(const struct meter *meter, const uint8_t *message, size_t bytes) {
     const bool has_updates = message[0] >= MESSAGE_GOSSIP && message[0] <= MESSAGE_LEAVE_ACK;
+    if (message[0] == MESSAGE_TREE) {
+        return meter->counts != METER_NOTHING; /* its answers do not name the member */
+    }
     if (meter->counts == METER_ONE_MEMBER) {
         return memmem(message, bytes, meter->boot_id, sizeof(meter->boot_id)) != NULL;
     }

@@ -5,7 +5,7 @@
 
 /* The numbers are those of henge_version_text, and the features are all that there are. */
 const struct henge_version own_version = {
-    .major = 0, .minor = 9, .patch = 0, .features = 2 * HENGE_FEATURE_RING_SPEC - 1};
+    .major = 0, .minor = 9, .patch = 0, .features = 2 * HENGE_FEATURE_UPDATE_TREE - 1};
 
 static int key_compare(const struct record_pair *pair, const char *key, size_t key_bytes) {
     size_t common = pair->key_bytes < key_bytes ? pair->key_bytes : key_bytes;

@@ -7,7 +7,7 @@ static const char *const feature_texts[] = {"broadcast",         "installed-ring
                                             "replay-protection", "health",         "handoff",
                                             "topology",          "partitions",     "expiry",
                                             "serving",           "owner-list",     "owner-digest",
-                                            "ring-spec"};
+                                            "ring-spec",         "update-tree"};
 enum { FEATURES = sizeof(feature_texts) / sizeof(feature_texts[0]) };
 
 const char *henge_feature_text(uint32_t feature) {

@@ -36,7 +36,8 @@ enum henge_feature {
     HENGE_FEATURE_SERVING = 1 << 9,       /* skips members that are not serving: henge/health.h */
     HENGE_FEATURE_OWNER_LIST = 1 << 10,   /* passes on missing owners: henge/conditions.h */
     HENGE_FEATURE_OWNER_DIGEST = 1 << 11, /* keeps comparing them with those of its peers */
-    HENGE_FEATURE_RING_SPEC = 1 << 12     /* follows any installed ring: henge/ring_spec.h */
+    HENGE_FEATURE_RING_SPEC = 1 << 12,    /* follows any installed ring: henge/ring_spec.h */
+    HENGE_FEATURE_UPDATE_TREE = 1 << 13   /* passes on metadata with acknowledgments, not gossip */
 };
 
 struct henge_version {

@@ -43,6 +43,15 @@ enum {
     BROADCASTS_PER_S = 8,
     BROADCASTS_BURST = 16,
 
+    /* The tree (tree.h). Its fanout stays below the default of gossip.burst. A request is repeated
+     * three times per hop (HOPS_PER_PERIOD), and a head starts a batch half as often. */
+    TREE_FANOUT_MAX = 24,
+    TREE_REPEATS_PER_HOP = 3,
+    TREE_BATCH_REPEATS = 2,
+    TREE_ZONES_MAX = 64, /* a cluster with more of them gossips its records */
+    TREE_JOBS_MAX = 256, /* in progress; beyond that, a node declines to be a delegate */
+    TREE_DELIVERY_PERIODS = 2,
+
     TOMBSTONES_MAX = 65536,
     TOMBSTONES_FIRST = 4,
 

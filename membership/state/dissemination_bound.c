@@ -98,6 +98,50 @@ uint64_t dissemination_bound(uint32_t size, const struct gossip_pace *pace) {
            ticks * pace->tick_ns + pace->hop_ns;
 }
 
+uint64_t tree_repeat_ns(uint64_t hop_ns) {
+    return hop_ns / TREE_REPEATS_PER_HOP;
+}
+
+uint32_t tree_levels(uint32_t others) {
+    uint32_t levels = 0;
+    for (uint32_t reached = 0; reached < others; levels++) {
+        reached = (reached + 1) * TREE_FANOUT_MAX;
+    }
+    return levels;
+}
+
+/* The fewest losses m such that, with probability 1 - 10^-6, no member's path of h hops has more.
+ * A path has more if fewer than h of its first m + h copies arrive. */
+static uint32_t tree_losses(double nodes, uint32_t hops) {
+    for (uint32_t losses = 0;; losses++) {
+        const uint32_t copies = losses + hops;
+        double term = power(1 - ARRIVING, copies), more = 0;
+        for (uint32_t arrived = 0; arrived < hops; arrived++) {
+            more += term;
+            term *= ARRIVING / (1 - ARRIVING) * (copies - arrived) / (arrived + 1);
+        }
+        if (nodes * more <= MISSES_MAX) {
+            return losses;
+        }
+    }
+}
+
+/* The bound for the tree is the sum of four parts.
+ *
+ * - A record travels to the head, to the root, and down the levels of the largest possible zone.
+ * - It waits up to one repeat interval at its origin, and for the next batch at the head.
+ * - Each lost copy, on whichever hop, costs one repeat interval.
+ * - The head first waits for a round trip, which is two more hops.
+ *
+ * A bypass is no slower than further repeats, since it saves a hop or starts one afresh. The bound
+ * holds as long as the token bucket is not exhausted, the views agree, and the head's window has
+ * space for the repeats (send_window.h). */
+uint64_t tree_bound(uint32_t size, uint64_t hop_ns) {
+    const uint32_t nodes = size < 2 ? 2 : size, hops = 2 + tree_levels(nodes - 1);
+    const uint32_t repeats = 1 + TREE_BATCH_REPEATS + tree_losses(nodes, hops);
+    return (hops + 2) * hop_ns + repeats * tree_repeat_ns(hop_ns);
+}
+
 uint64_t dissemination_bound_of_size(const struct node_state *state, uint32_t size) {
     if (size == state->bound.size && size > 0) {
         return state->bound.ns;
@@ -108,7 +152,8 @@ uint64_t dissemination_bound_of_size(const struct node_state *state, uint32_t si
                                .hop_ns = settings->probe_period_ns / HOPS_PER_PERIOD,
                                .fanout = settings->fanout,
                                .is_event_driven = settings->profile->is_event_driven};
-    return dissemination_bound(size, &pace);
+    return time_later(dissemination_bound(size, &pace),
+                      pace.is_event_driven ? tree_bound(size, pace.hop_ns) : 0);
 }
 
 void dissemination_bound_cache(struct node_state *state) {

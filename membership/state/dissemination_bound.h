@@ -24,6 +24,13 @@ struct gossip_pace {
 };
 /* An update reaches all members within this time with probability 1 - 10^-6 at 10% packet loss. */
 uint64_t dissemination_bound(uint32_t size, const struct gossip_pace *pace);
+/* The same for a record on the tree. */
+uint64_t tree_bound(uint32_t size, uint64_t hop_ns);
+/* The interval at which the tree repeats a request. */
+uint64_t tree_repeat_ns(uint64_t hop_ns);
+/* The levels of delegates below one that has to reach `others` members. */
+uint32_t tree_levels(uint32_t others);
+/* D, the larger of the two bounds. With the presets, that is the one of gossip. */
 uint64_t dissemination_bound_ns(const struct node_state *state);
 /* The same for a cluster of the given size. */
 uint64_t dissemination_bound_of_size(const struct node_state *state, uint32_t size);

@@ -258,6 +258,10 @@ uint32_t targets_nearest(struct node_state *state, uint32_t *slots_out) {
     return take(&all, all.count, 0, all.count, slots_out);
 }
 
+const struct successors *targets_near_successors(struct node_state *state) {
+    return list_of(state, true, SUCCESSORS_MAX);
+}
+
 /* The number of members in the list that are closer than `distance`. The list is complete up to
  * that point. */
 static uint32_t count_before(const struct node_state *state, const struct successors *list,

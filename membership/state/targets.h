@@ -57,6 +57,8 @@ uint32_t targets_add_reporters(struct node_state *state, uint32_t *slots, uint32
 enum { CORRELATED_SUSPECTS = 3 };
 /* Lists up to SUCCESSORS_MAX successors in all zones, nearest first, and returns their number. */
 uint32_t targets_nearest(struct node_state *state, uint32_t *slots_out);
+/* Up to SUCCESSORS_MAX successors in this node's zone. Valid until the table changes. */
+const struct successors *targets_near_successors(struct node_state *state);
 /* True if this node is one of the member's `count` nearest predecessors. */
 bool targets_is_predecessor(struct node_state *state, uint32_t slot, uint32_t count);
 /* A DEAD member to gossip to, so that it can refute its death if it is alive, or NO_SLOT if none is

@@ -51,6 +51,12 @@ static inline bool transition_only_raises_version(const struct member_transition
            transition->after.generation == transition->before.generation;
 }
 
+/* A member in the table has a new record, and nothing else has changed. */
+static inline bool transition_only_replaces_record(const struct member_transition *transition) {
+    return transition->from == HELD_IN_TABLE && transition->has_new_payload &&
+           liveness_compare(&transition->after, &transition->before) == 0;
+}
+
 /* A DEAD or LEFT member that still had its slot is live again. */
 static inline bool transition_revives_slot(const struct member_transition *transition) {
     return transition->from == HELD_IN_TABLE && transition->before.status >= HENGE_DEAD &&

@@ -39,6 +39,7 @@ enum message_type {
     MESSAGE_STORE = 24,  /* between two struct henge_transfers: core/roles/store_link.h */
     MESSAGE_OWNERS = 25, /* body in owners_wire.h */
     MESSAGE_STORE_IDS,
+    MESSAGE_TREE, /* body in tree_wire.h */
     /* Detector channel; bodies in probe_wire.h, which relies on this order. */
     MESSAGE_PING = 32,
     MESSAGE_ACK,

@@ -318,13 +318,14 @@ static void site_replace(int at, enum version version) {
     cr_assert_gt(daemon_number_of(observer, site->name, "generation"), before);
 }
 
-/* Only imported rings wait for the members that run the release. */
+/* Only imported rings and the tree wait for the members that run the release. */
 static void expect_features(bool has_old_members) {
     use(PRESENT);
     json_t *status = daemon_ask(&upgrade.daemons[0], "status");
     const json_t *waiting = json_object_get(status, "features_waiting");
-    cr_assert_eq(json_object_size(waiting), has_old_members);
+    cr_assert_eq(json_object_size(waiting), has_old_members ? 2 : 0);
     cr_assert_eq(json_object_get(waiting, "ring-spec") != NULL, has_old_members);
+    cr_assert_eq(json_object_get(waiting, "update-tree") != NULL, has_old_members);
     cr_assert_gt(json_array_size(json_object_get(status, "features")), 0);
     json_decref(status);
 }

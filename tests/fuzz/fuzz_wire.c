@@ -4,6 +4,7 @@
 #include "membership/state/record.h"
 #include "membership/wire/owners_wire.h"
 #include "membership/wire/ring_wire.h"
+#include "membership/wire/tree_wire.h"
 #include "membership/wire/wire.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -58,6 +59,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     DECODE(wire_ring);
     DECODE(wire_offer);
     DECODE(wire_owners);
+    DECODE(wire_tree);
     rank_summaries(data, size);
     struct wire_ring topology;
     reader = bytes_reader_of(data, size);

@@ -26,6 +26,8 @@ foreach(theme absences bypassing detecting diagnosing healing installing placing
     henge_unit_test(test_${theme} TIER quick SANITIZED long
         SOURCES stories/test_${theme}.c LINK sim_stage)
 endforeach()
+# The tree allocates on every path, so the sanitizers always run this one.
+henge_unit_test(test_updating TIER quick SOURCES stories/test_updating.c LINK sim_stage)
 
 # The program henge-sim: a failing seed from beginning to end, the command line, and the swarm.
 add_dependencies(sim_tests henge)

@@ -61,6 +61,7 @@ static const struct bug bugs[] = {
     BUG(CONTACT_BY_EVERYBODY, 15, SCENE_CRASH, "each node contacts the dead once a second"),
     BUG(VERSION_BEFORE_GENERATION, 16, SCENE_RESTARTS, "a high version outlives a new generation"),
     BUG(GENERATION_OF_CLOCK, 16, SCENE_CLOCK_BACK, "a joiner does not rise above its tombstone"),
+    BUG(DECLINES_UNCOUNTED, 10, SCENE_STALE_LIST, "a head asks root after root, without end"),
     BUG(BROADCAST_FORGOTTEN, 17, SCENE_BROADCASTS, "a broadcast that is passed on no more is news"),
 };
 enum { BUGS = sizeof(bugs) / sizeof(bugs[0]) };

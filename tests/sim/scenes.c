@@ -123,6 +123,15 @@ static void flood(struct stage *stage) {
     }
 }
 
+/* Every other member declines the requests of one that has missed a leave. */
+static void stale_list(struct stage *stage) {
+    stage_act(stage, SIM_LOSS_IN, 3, 1, 400 * STAGE_MS, SIM_MILLION);
+    stage_act(stage, SIM_LEAVE, 5, 1, 0, 0);
+    stage_run(stage, 400 * STAGE_MS);
+    stage_act(stage, SIM_METADATA, 3, 1, 0, 0);
+    stage_run(stage, 5 * STAGE_SECOND);
+}
+
 static void comings_and_goings(struct stage *stage) {
     for (int round = 0; round < 40; round++) {
         stage_act(stage, SIM_CRASH, 1, 3, 0, 0);
@@ -196,6 +205,7 @@ const struct scene scenes[SCENES] = {
     [SCENE_QUIET] = {"nothing happens", 24, NULL, quiet},
     [SCENE_CLOCK_BACK] = {"a restart with the clock an hour back", 12, NULL, clock_back},
     [SCENE_BROADCASTS] = {"broadcasts come again, late", 12, NULL, broadcasts},
+    [SCENE_STALE_LIST] = {"one misses a leave, and then updates", 12, NULL, stale_list},
 };
 
 uint64_t scene_play(const struct scene *scene, uint64_t seed, uint64_t *count_out) {

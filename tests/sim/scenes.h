@@ -30,6 +30,7 @@ enum scene_number {
     SCENE_QUIET,
     SCENE_CLOCK_BACK,
     SCENE_BROADCASTS,
+    SCENE_STALE_LIST,
     SCENES
 };
 extern const struct scene scenes[SCENES];

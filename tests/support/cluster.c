@@ -172,7 +172,8 @@ void cluster_start(struct cluster *cluster, uint32_t number, uint64_t generation
     ASSERT(node->membership == NULL);
     uint64_t boot[2] = {random_u64(&cluster->random), ++cluster->starts};
     memcpy(node->boot_id, boot, sizeof boot);
-    boot_id_mark(node->boot_id, &(struct henge_version){.minor = OLDEST_SUPPORTED_MINOR});
+    boot_id_mark(node->boot_id, &(struct henge_version){.minor = OLDEST_SUPPORTED_MINOR,
+                                                        .features = cluster->features});
     memset(node->views, 0, sizeof node->views);
     struct membership_settings settings = cluster->settings;
     const struct record_fields fields = fields_of(node, generation_floor);

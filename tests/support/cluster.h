@@ -77,6 +77,7 @@ struct cluster {
     uint64_t delay_ns, jitter_ns;
     uint32_t loss_permille;
     uint32_t zone_every; /* every n-th node lives in zone-a, the others in zone-b (2) */
+    uint32_t features;   /* of nodes yet to be started; with none, they gossip their records */
     bool probes, streams_refused, no_buffers;
     uint64_t starts;
     /* May look at, change or drop (false) each datagram. */

@@ -147,8 +147,22 @@ static uint64_t pause_end_ns(const struct anti_entropy *anti_entropy,
     return anti_entropy->paused_ns + node_state_scaled_ns(state, anti_entropy->pause_ns);
 }
 
-static bool is_paused(const struct anti_entropy *anti_entropy, const struct node_state *state) {
+bool anti_entropy_is_paused(const struct anti_entropy *anti_entropy,
+                            const struct node_state *state) {
     return state->now_ns < pause_end_ns(anti_entropy, state);
+}
+
+void anti_entropy_lagging(struct anti_entropy *anti_entropy, const struct node_state *state) {
+    anti_entropy->lagging_until_ns =
+        state->now_ns + TREE_DELIVERY_PERIODS * state->settings.probe_period_ns;
+}
+
+/* A member that is not ALIVE may be returning from a partition, which cannot wait. */
+static bool defers_to_tree(const struct anti_entropy *anti_entropy, const struct node_state *state,
+                           uint32_t slot) {
+    return state->now_ns < anti_entropy->lagging_until_ns && slot != NO_SLOT &&
+           member_at(state, slot)->status == HENGE_ALIVE &&
+           node_state_is_in_other_zone(state, slot);
 }
 
 void anti_entropy_repaired(struct anti_entropy *anti_entropy, struct node_state *state) {
@@ -328,7 +342,9 @@ bool anti_entropy_receive(struct anti_entropy *anti_entropy, struct node_state *
     }
     notify_displaced(state, incoming);
     notify_forgotten(state, incoming);
-    if (is_paused(anti_entropy, state)) {
+    if (anti_entropy_is_paused(anti_entropy, state) ||
+        defers_to_tree(anti_entropy, state,
+                       table_find(&state->table, incoming->header.source_name_hash))) {
         return false;
     }
     if ((received.flags & SYNC_IS_FULL) != 0) {
@@ -416,7 +432,7 @@ static bool has_other_table(const struct anti_entropy *anti_entropy, const struc
 static bool misses_a_process(const struct anti_entropy *anti_entropy,
                              const struct node_state *state) {
     return anti_entropy->unknown_generation != 0 && !state->is_overloaded &&
-           !is_paused(anti_entropy, state);
+           !anti_entropy_is_paused(anti_entropy, state);
 }
 
 void anti_entropy_seek_unknown(struct anti_entropy *anti_entropy, struct node_state *state,
@@ -446,7 +462,8 @@ static void pull_from_streamed(struct anti_entropy *anti_entropy, struct node_st
     const uint32_t slot = anti_entropy->streamed_slot;
     anti_entropy->streamed_slot = NO_SLOT;
     if (slot >= state->table.count || state->settings.profile->is_sync_full ||
-        is_paused(anti_entropy, state) || !has_other_table(anti_entropy, state, slot)) {
+        anti_entropy_is_paused(anti_entropy, state) ||
+        !has_other_table(anti_entropy, state, slot)) {
         return;
     }
     const struct member *member = member_at(state, slot);
@@ -495,14 +512,15 @@ void anti_entropy_step(struct anti_entropy *anti_entropy, struct node_state *sta
     if (anti_entropy->random_due_ns <= state->now_ns) {
         random_sync(anti_entropy, state);
     }
-    if (anti_entropy->wanted_slot == NO_SLOT || is_paused(anti_entropy, state) ||
+    if (anti_entropy->wanted_slot == NO_SLOT || anti_entropy_is_paused(anti_entropy, state) ||
         !token_bucket_take(&anti_entropy->budget, state->now_ns)) {
         return;
     }
     const uint32_t slot = anti_entropy->wanted_slot;
     const struct member *member = member_at(state, slot);
     anti_entropy->wanted_slot = NO_SLOT;
-    if (member->record == NULL || leaves_sync_to_others(state, slot)) {
+    if (member->record == NULL || defers_to_tree(anti_entropy, state, slot) ||
+        leaves_sync_to_others(state, slot)) {
         return;
     }
     anti_entropy_send(state, &member->record->address, generation_for(anti_entropy, state, member),

@@ -34,6 +34,7 @@ struct anti_entropy {
     struct token_bucket budget;   /* rate limit for SYNCs: SYNCS_PER_S, with a burst */
     uint64_t full_until_ns;       /* the table was full; differences are ignored until then */
     uint64_t paused_ns, pause_ns; /* start and length of an anti_entropy_pause */
+    uint64_t lagging_until_ns;    /* anti_entropy_lagging */
     uint64_t random_due_ns, random_mean_ns; /* the mean doubles up to SYNC_PERIODS_RANDOM */
     uint32_t streamed_slot; /* a peer that has just answered only over a stream, or NO_SLOT */
     /* A process that has pinged this node over a stream, but is missing from the table: its
@@ -77,6 +78,11 @@ void anti_entropy_table_full(struct anti_entropy *anti_entropy, struct node_stat
  * overloaded process. */
 void anti_entropy_pause(struct anti_entropy *anti_entropy, const struct node_state *state,
                         uint64_t pause_ns);
+bool anti_entropy_is_paused(const struct anti_entropy *anti_entropy,
+                            const struct node_state *state);
+/* Records for this zone are waiting for a thin link. Pulling them would bypass that queue, so for a
+ * while this node exchanges no SYNCs with the ALIVE members of other zones. */
+void anti_entropy_lagging(struct anti_entropy *anti_entropy, const struct node_state *state);
 void anti_entropy_step(struct anti_entropy *anti_entropy, struct node_state *state);
 uint64_t anti_entropy_deadline(const struct anti_entropy *anti_entropy,
                                const struct node_state *state);

@@ -1,5 +1,5 @@
-/* gossip.h - disseminates updates: each is sent immediately, and retransmitted
- * shortly afterwards.
+/* gossip.h - disseminates changes of liveness, and records that cannot use the tree (tree.h). Each
+ * update is sent immediately, and retransmitted shortly afterwards.
  *
  *     when                           copies of an update go to
  *     after the coalescing window    one successor, and random members

@@ -50,30 +50,11 @@ Test(spreading, an_update_reaches_a_hundred_nodes_in_tens_of_milliseconds) {
     cr_assert_eq(stage_end(&stage), 0);
 }
 
-/* The uplink is the thinnest that the manual allows. */
-Test(spreading, updates_do_not_overflow_the_uplink_of_a_zone) {
-    stage_init(&stage, 60, 2);
-    stage.settings.zones = 3;
-    stage.settings.builds_views = false;
-    cr_assert(stage_form(&stage));
-    stage_run(&stage, 10 * STAGE_SECOND);
-    sim_act(stage.sim, &(struct sim_action){.kind = SIM_UPLINK, .who = {2, 20, 3}, .amount = 3000});
-    const uint64_t idle_ns = sim_uplink_offered_ns(stage.sim, 2, UPLINK_IN);
-    stage_reset(&stage);
-    for (uint32_t host = 1; host <= 10; host++) {
-        stage_act(&stage, SIM_METADATA, host, 1, 0, 0);
-        stage_run(&stage, STAGE_SECOND);
-    }
-    cr_assert_eq(stage.tally.changes[HENGE_SUSPECT], 0);
-    cr_assert_lt(sim_uplink_offered_ns(stage.sim, 2, UPLINK_IN) - idle_ns, 2500 * STAGE_MS);
-    cr_assert_eq(stage_end(&stage), 0);
-}
-
 static double gossip_per_node(uint32_t hosts, const struct profile *profile) {
     enum { ROUNDS = 5 };
     form_as(hosts, 1, profile);
     for (int round = 0; round < ROUNDS; round++) {
-        stage_act(&stage, SIM_METADATA, 3, 1, 0, 0);
+        stage_restart(&stage, 3, 0, 0, 0); /* a new generation is gossiped, unlike metadata */
         stage_run(&stage, 15 * STAGE_SECOND);
     }
     double packets = (double)stage.tally.packets[MESSAGE_GOSSIP];

@@ -317,7 +317,7 @@ Test(health, members_tell_their_version_and_features) {
     henge_reader_end(readers[0]);
     snprintf(text, sizeof(text), "%u.%u.%u", version.major, version.minor, version.patch);
     cr_assert_str_eq(text, henge_version_text());
-    cr_assert_eq(version.features, 2 * HENGE_FEATURE_RING_SPEC - 1);
+    cr_assert_eq(version.features, 2 * HENGE_FEATURE_UPDATE_TREE - 1);
     cr_assert_str_eq(henge_feature_text(HENGE_FEATURE_KEY_ROTATION), "key-rotation");
     cr_assert_null(henge_feature_text(version.features));
 }

@@ -16,6 +16,7 @@ henge_unit_test(test_membership TIER quick
         test_reachable.c test_record.c test_ring_spread.c test_seeds.c test_small_modules.c
         test_stale_peer_check.c test_suspicion.c test_verdicts.c
         test_record_marks.c test_returns.c test_topology_spread.c test_transition.c
+        test_send_window.c test_tree.c
         ${PROJECT_SOURCE_DIR}/tests/support/cluster.c
         ${PROJECT_SOURCE_DIR}/tests/support/cluster_network.c
     LINK membership m)

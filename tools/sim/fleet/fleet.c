@@ -63,7 +63,7 @@ static struct simnet_link link_between(void *context, uint32_t from, uint32_t to
 static bool is_gossip(const void *datagram, size_t bytes) {
     const uint8_t *packet = datagram;
     const uint8_t type = bytes > SEAL_HEADER_BYTES ? packet[SEAL_HEADER_BYTES] : 0;
-    return type == MESSAGE_GOSSIP || type == MESSAGE_GOSSIP_REPLY;
+    return type == MESSAGE_GOSSIP || type == MESSAGE_GOSSIP_REPLY || type == MESSAGE_TREE;
 }
 
 static void on_input(void *context, uint32_t host, uint64_t at_ns) {

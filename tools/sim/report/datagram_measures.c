@@ -21,6 +21,7 @@ static const char *const NAMES[DATAGRAM_TYPES] = {
     [MESSAGE_COMPARE] = "COMPARE",
     [MESSAGE_TOPOLOGY] = "TOPOLOGY",
     [MESSAGE_OWNERS] = "OWNERS",
+    [MESSAGE_TREE] = "TREE",
     [MESSAGE_PING] = "PING",
     [MESSAGE_ACK] = "ACK",
     [MESSAGE_PING_REQ] = "PING_REQ",

@@ -5,12 +5,17 @@
  * channel another. The detector sends its own probe and asks its helpers; beyond that it sends at
  * most one packet for each that came in, plus what it relays, and its path checks. Memory of all
  * hosts together: a fixed amount per node, and one per member that a node knows. Queues: the limits
- * that their headers name. */
+ * that their headers name.
+ *
+ * The requests of the tree have a token bucket too. A rate limit would hide a livelock, so the
+ * copies of each single request are limited as well. */
+#include "base/hash.h"
 #include "core/node/detector_node.h"
 #include "membership/detector/detector_internal.h"
 #include "membership/rules/limits.h"
 #include "membership/wire/message.h"
 #include "membership/wire/ring_wire.h"
+#include "membership/wire/tree_wire.h"
 #include "tools/sim/checkers/checker.h"
 #include <stdlib.h>
 
@@ -23,19 +28,27 @@ enum {
     INBOX_ALLOWED = 2048,
     MEMORY_SHARED = 64 * 1024, /* interned records */
     MEMORY_NODE = 256 * 1024,
-    MEMORY_MEMBER = 2048
+    MEMORY_MEMBER = 2048,
+    /* A delivery sends up to 24 copies, and as many again after each of a few BUSY answers. */
+    REQUEST_COPIES = 128,
+    REQUESTS_TRACKED = 256
 };
 #define WINDOW_NS UINT64_C(1000000000)
 
 struct window {
     uint64_t begun_ns;
     uint32_t waves, others, detector, received;
+    uint32_t tree_requests;
     uint32_t paths; /* the highest path_budget */
     bool is_reported;
 };
 
 struct bounds {
     struct window *windows; /* by host */
+    struct tracked_request {
+        uint64_t key; /* including the sender */
+        uint32_t copies;
+    } requests[REQUESTS_TRACKED]; /* a later one may take the place of another */
 };
 
 static bool init(struct watch *watch, void *state) {
@@ -67,7 +80,7 @@ static struct window *window_of(const struct watch *watch, struct bounds *own, u
 static void on_boot(struct watch *watch, void *state, uint32_t host, bool is_end) {
     struct window *window = window_of(watch, state, host);
     (void)is_end;
-    window->waves = window->others = 0;
+    window->waves = window->others = window->tree_requests = 0;
 }
 
 static uint32_t per_window(uint32_t per_s) {
@@ -83,6 +96,9 @@ static void check_gossip(struct watch *watch, uint32_t host, struct window *wind
     if (window->waves > waves) {
         watch_report(watch, 10, host, SIM_NOBODY, "%u wave packets within a second, limit %u",
                      window->waves, waves);
+    } else if (window->tree_requests > waves) {
+        watch_report(watch, 10, host, SIM_NOBODY, "%u tree requests within a second, limit %u",
+                     window->tree_requests, waves);
     } else if (window->others > others + leaves) {
         watch_report(watch, 10, host, SIM_NOBODY, "%u gossip packets within a second, limit %u",
                      window->others, others + leaves);
@@ -111,6 +127,29 @@ static uint32_t path_budget(const struct watch *watch, uint32_t host) {
     return (uint32_t)(PATH_CHECKS_MAX * WINDOW_NS / node->detector->settings.timeout_min_ns);
 }
 
+static void count_tree_message(struct watch *watch, struct bounds *own,
+                               const struct packet_sight *packet, struct window *window) {
+    struct bytes_reader reader = bytes_reader_of(packet->message, packet->bytes);
+    struct message_header header;
+    struct wire_tree message;
+    if (!message_header_get(&reader, &header) || !wire_tree_get(&reader, &message) ||
+        (message.flags & TREE_RELAYED) != 0) {
+        window->others++;
+        return;
+    }
+    if (!wire_tree_is_request(&message)) {
+        return;
+    }
+    window->tree_requests++;
+    const uint64_t key = hash64_pair(wire_tree_key(message.id, message.range), packet->from);
+    struct tracked_request *request = &own->requests[key % REQUESTS_TRACKED];
+    *request = (struct tracked_request){key, request->key == key ? request->copies + 1 : 1};
+    if (request->copies == REQUEST_COPIES + 1) {
+        watch_report(watch, 10, packet->from, packet->to,
+                     "one tree request was sent more than %u times", REQUEST_COPIES);
+    }
+}
+
 static void on_send(struct watch *watch, void *state, const struct packet_sight *packet) {
     struct bounds *own = state;
     struct window *window = window_of(watch, own, packet->from);
@@ -133,6 +172,8 @@ static void on_send(struct watch *watch, void *state, const struct packet_sight 
     }
     if (packet->bytes > 0 && packet->message[0] == MESSAGE_GOSSIP) {
         window->waves++;
+    } else if (packet->bytes > 0 && packet->message[0] == MESSAGE_TREE) {
+        count_tree_message(watch, own, packet, window);
     } else if (!is_census_query(packet)) {
         window->others++;
     }

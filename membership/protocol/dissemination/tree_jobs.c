@@ -1,0 +1,218 @@
+/* tree_jobs.c - see tree_jobs.h. */
+#include "membership/protocol/dissemination/tree_jobs.h"
+#include "membership/state/node_state.h"
+
+/* A delegate answers BUSY after this fraction of a repeat interval. */
+enum { HOLD_DIVISOR = 4 };
+
+static struct tree_job *job_of(const struct list_link *link) {
+    return LIST_ITEM(link, struct tree_job, link);
+}
+
+/* Creating and freeing. */
+
+void tree_jobs_init(struct tree_jobs *jobs, const struct node_state *state) {
+    const struct membership_settings *settings = &state->settings;
+    *jobs = (struct tree_jobs){
+        .sender.packets = token_bucket_of(settings->packets_per_s, settings->packets_burst)};
+    list_init(&jobs->active);
+}
+
+static struct tree_job *job_create(struct tree_jobs *jobs, struct node_state *state,
+                                   enum tree_job_kind kind, const struct wire_tree *request) {
+    struct tree_job *job = jobs->count < TREE_JOBS_MAX
+                               ? memory_alloc(state->memory, sizeof(*job) + request->updates_bytes,
+                                              HENGE_MEMORY_MEMBER)
+                               : NULL;
+    if (job == NULL) {
+        return NULL;
+    }
+    *job = (struct tree_job){
+        .kind = kind, .request = *request, .started_ns = state->now_ns, .busy_ns = TIME_NEVER};
+    job->request.updates = memcpy(job->updates, request->updates, request->updates_bytes);
+    list_init(&job->deliveries);
+    list_insert_last(&jobs->active, &job->link);
+    jobs->count++;
+    return job;
+}
+
+static void job_free(struct tree_jobs *jobs, struct node_state *state, struct tree_job *job) {
+    while (!list_is_empty(&job->deliveries)) {
+        tree_delivery_free(state, tree_delivery_of(job->deliveries.next));
+    }
+    list_remove(&job->link);
+    jobs->count--;
+    memory_release(state->memory, job, sizeof(*job) + job->request.updates_bytes,
+                   HENGE_MEMORY_MEMBER);
+}
+
+void tree_jobs_deinit(struct tree_jobs *jobs, struct node_state *state) {
+    while (!list_is_empty(&jobs->active)) {
+        job_free(jobs, state, job_of(jobs->active.next));
+    }
+}
+
+bool tree_jobs_submit(struct tree_jobs *jobs, struct node_state *state,
+                      const struct wire_tree *request) {
+    struct tree_job *job = job_create(jobs, state, JOB_SUBMISSION, request);
+    return job != NULL &&
+           tree_delivery_add(state, job, (struct tree_piece){.members = request->members},
+                             tree_pick_head(state, NO_TARGET));
+}
+
+bool tree_jobs_delegate(struct tree_jobs *jobs, struct node_state *state,
+                        const struct wire_tree *request, const struct tree_requester *requester,
+                        const struct tree_split *split) {
+    struct tree_job *job = job_create(jobs, state, JOB_RANGE, request);
+    if (job == NULL) {
+        return false;
+    }
+    job->requester = *requester;
+    job->busy_ns = state->now_ns + tree_interval_ns(state) / HOLD_DIVISOR;
+    tree_delivery_add_pieces(state, job, split);
+    return true;
+}
+
+/* The range keeps its start when the root is replaced, so the delegates see the same requests. */
+static struct tree_job *start_batch(struct tree_jobs *jobs, struct tree_scope scope,
+                                    const struct tree_batch *batch) {
+    struct tree_job *job = job_create(jobs, scope.state, JOB_BATCH, &batch->request);
+    if (job != NULL) {
+        const uint32_t zone = scope.head->lanes[batch->lane].zone;
+        const uint64_t root = tree_pick_root(scope.state, zone, NO_TARGET);
+        const struct tree_piece whole = {{root, UINT64_MAX}, batch->request.members};
+        job->batch = batch->number;
+        job->lane = batch->lane;
+        tree_job_note_round_trip(job, scope.head->lanes[batch->lane].window.round_trip_ns);
+        (void)tree_delivery_add(scope.state, job, whole, root);
+    }
+    return job;
+}
+
+/* Jobs. */
+
+/* A silent member has probably failed. But if most others needed repeats too, the fault may be this
+ * node's, so its requester had better try. */
+static void job_end(struct tree_jobs *jobs, struct tree_scope scope) {
+    struct tree_job *job = scope.job;
+    while (!list_is_empty(&job->deliveries)) {
+        job->has_missed = true;
+        tree_delivery_end(scope, tree_delivery_of(job->deliveries.next));
+    }
+    if (job->kind == JOB_RANGE && job->has_missed && 2 * job->prompt < job->asked) {
+        tree_answer(scope.state, &job->requester, TREE_DECLINED);
+    } else if (job->kind == JOB_RANGE) {
+        tree_finish(&jobs->finished, scope.state, &job->requester);
+    }
+    job_free(jobs, scope.state, job);
+}
+
+/* Returns when the job is next due. */
+static uint64_t job_step(struct tree_jobs *jobs, struct tree_scope scope) {
+    struct tree_job *job = scope.job;
+    const uint64_t now_ns = scope.state->now_ns;
+    const uint64_t expires_ns =
+        job->started_ns + TREE_DELIVERY_PERIODS * scope.state->settings.probe_period_ns;
+    uint64_t due_ns = expires_ns;
+    /* A bypass appends deliveries, which this loop then sends. */
+    for (struct list_link *link = job->deliveries.next;
+         link != &job->deliveries && now_ns < expires_ns;) {
+        struct tree_delivery *delivery = tree_delivery_of(link);
+        const uint32_t copies = delivery->copies;
+        const bool continues = delivery->due_ns > now_ns || tree_delivery_step(scope, delivery);
+        link = link->next;
+        /* When tokens are short, the deliveries take turns. */
+        if (delivery->copies != copies) {
+            list_remove(&delivery->link);
+            list_insert_last(&job->deliveries, &delivery->link);
+        }
+        if (continues) {
+            due_ns = time_earlier(due_ns, delivery->due_ns);
+        } else {
+            tree_delivery_end(scope, delivery);
+        }
+    }
+    if (list_is_empty(&job->deliveries) || now_ns >= expires_ns) {
+        job_end(jobs, scope);
+        return TIME_NEVER;
+    }
+    if (job->busy_ns <= now_ns) {
+        tree_answer(scope.state, &job->requester, TREE_BUSY);
+        job->busy_ns = TIME_NEVER;
+    }
+    return time_earlier(due_ns, job->busy_ns);
+}
+
+static uint64_t oldest_batch(const struct tree_jobs *jobs) {
+    for (const struct list_link *link = jobs->active.next; link != &jobs->active;
+         link = link->next) {
+        if (job_of(link)->kind == JOB_BATCH) {
+            return job_of(link)->batch;
+        }
+    }
+    return UINT64_MAX;
+}
+
+uint64_t tree_jobs_step(struct tree_jobs *jobs, struct tree_head *head, struct node_state *state) {
+    struct tree_scope scope = {&jobs->sender, head, state, NULL};
+    uint64_t due_ns = TIME_NEVER;
+    for (struct list_link *link = jobs->active.next; link != &jobs->active;) {
+        scope.job = job_of(link);
+        link = link->next;
+        due_ns = time_earlier(due_ns, job_step(jobs, scope));
+    }
+    /* A batch is packed only if it can be sent, because only that takes space in its window. */
+    struct tree_batch batch;
+    while (head->waiting != 0 && jobs->count < TREE_JOBS_MAX) {
+        if (!token_bucket_has(&jobs->sender.packets, state->now_ns)) {
+            due_ns = time_earlier(due_ns, token_bucket_ready(&jobs->sender.packets));
+            break;
+        }
+        if (!tree_head_next_batch(head, state, &batch, &due_ns)) {
+            break;
+        }
+        scope.job = start_batch(jobs, scope, &batch);
+        due_ns = scope.job != NULL ? time_earlier(due_ns, job_step(jobs, scope)) : due_ns;
+    }
+    tree_head_finish(head, state, &jobs->finished, oldest_batch(jobs));
+    return due_ns;
+}
+
+/* Messages. */
+
+bool tree_jobs_repeated(struct tree_jobs *jobs, const struct node_state *state,
+                        const struct tree_requester *requester) {
+    for (struct list_link *link = jobs->active.next; link != &jobs->active; link = link->next) {
+        struct tree_job *job = job_of(link);
+        if (job->kind == JOB_RANGE && job->requester.key == requester->key) {
+            job->requester = *requester;
+            job->busy_ns = TIME_NEVER;
+            tree_answer(state, requester, TREE_BUSY);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns NULL if no delivery waits for this key. */
+static struct tree_delivery *find_delivery(const struct tree_jobs *jobs, uint64_t key,
+                                           struct tree_job **job_out) {
+    const struct list_link *active = &jobs->active;
+    for (struct list_link *link = active->next; link != active; link = link->next) {
+        *job_out = job_of(link);
+        const struct list_link *deliveries = &(*job_out)->deliveries;
+        for (struct list_link *item = deliveries->next; item != deliveries; item = item->next) {
+            if (tree_delivery_of(item)->key == key) {
+                return tree_delivery_of(item);
+            }
+        }
+    }
+    return NULL;
+}
+
+bool tree_jobs_answered(struct tree_jobs *jobs, struct tree_head *head, struct node_state *state,
+                        const struct wire_tree *answer, uint64_t sender) {
+    struct tree_scope scope = {&jobs->sender, head, state, NULL};
+    struct tree_delivery *delivery = find_delivery(jobs, answer->id, &scope.job);
+    return delivery != NULL && tree_delivery_answered(scope, delivery, answer, sender);
+}

@@ -1,0 +1,107 @@
+/* membership/rules/send_window.c - see send_window.h. */
+#include "membership/rules/send_window.h"
+#include "base/assert.h"
+#include "base/min_max.h"
+#include "membership/rules/limits.h"
+#include "membership/rules/zone_delay.h"
+
+enum {
+    /* Enough for the repeats that the dissemination bound needs, if the packet is small. */
+    HASTE_BYTES = 2048,
+    GROWTH_BYTES_MAX = 1 << 20,
+    DECAY_DIVISOR = 8,
+    PATIENCE_FACTOR = 3, /* for the packet, its answer, and what is ahead of them */
+    PAUSE_FACTOR = 4
+};
+
+/* A queue of up to this length is accepted. */
+static uint64_t target_ns(struct window_limits limits) {
+    return limits.hop_ns / 4;
+}
+
+struct window_limits send_window_limits(uint64_t period_ns, uint32_t members, uint32_t senders) {
+    return (struct window_limits){.hop_ns = period_ns / HOPS_PER_PERIOD,
+                                  .floor_bytes = THIN_LINK_BYTES / HOPS_PER_PERIOD / 2 * members /
+                                                 max_of(senders, 1U)};
+}
+
+uint32_t send_window_space(const struct send_window *window, struct window_limits limits) {
+    const uint32_t size = limits.floor_bytes + window->growth_bytes;
+    return size - min_of(size, window->unanswered_bytes);
+}
+
+bool send_window_has_queue(const struct send_window *window, struct window_limits limits) {
+    return window->base_ns != 0 && window->round_trip_ns > window->base_ns + target_ns(limits);
+}
+
+/* The time that this window's share of the thinnest link takes for the bytes. */
+static uint64_t thinnest_ns(struct window_limits limits, uint32_t bytes) {
+    return limits.hop_ns / 2 * bytes / max_of(limits.floor_bytes, 1U);
+}
+
+uint64_t send_window_patience_ns(const struct send_window *window, struct window_limits limits,
+                                 uint32_t bytes) {
+    const uint64_t sending_ns = thinnest_ns(limits, bytes);
+    const uint64_t measured_ns = window->round_trip_ns != 0 ? window->round_trip_ns : sending_ns;
+    return sending_ns > 2 * limits.hop_ns ? PATIENCE_FACTOR * min_of(sending_ns, measured_ns) : 0;
+}
+
+uint64_t send_window_haste_ns(const struct send_window *window, struct window_limits limits,
+                              uint32_t bytes) {
+    if (bytes <= send_window_space(window, limits)) {
+        return 0;
+    }
+    if (send_window_has_queue(window, limits) || window->unanswered_bytes + bytes > HASTE_BYTES) {
+        return TIME_NEVER;
+    }
+    /* Only a short round trip proves that a link is wide. A long one may also be a thin link. */
+    const bool is_wide = window->round_trip_ns != 0 && window->round_trip_ns <= target_ns(limits);
+    const uint64_t haste_ns = is_wide ? 0 : thinnest_ns(limits, bytes);
+    return haste_ns <= 2 * limits.hop_ns ? haste_ns : TIME_NEVER;
+}
+
+void send_window_sent(struct send_window *window, struct window_limits limits, uint32_t bytes,
+                      uint64_t now_ns) {
+    /* The link or its route may have changed during an idle period. */
+    const uint64_t idle_since_ns = time_later(window->answered_ns, window->open_ns);
+    if (now_ns > idle_since_ns + HOPS_PER_PERIOD * limits.hop_ns) {
+        window->base_ns = 0;
+        window->growth_bytes = 0;
+    }
+    window->unanswered_bytes += bytes;
+}
+
+void send_window_release(struct send_window *window, uint32_t bytes) {
+    ASSERT(bytes <= window->unanswered_bytes);
+    window->unanswered_bytes -= bytes;
+}
+
+/* A multiple of the time for which the bytes have kept the link busy. That is at most what the
+ * thinnest link takes for them, and at most their round trip. */
+static uint64_t pause_ns(const struct send_window *window, struct window_limits limits,
+                         uint32_t bytes) {
+    return PAUSE_FACTOR * min_of(thinnest_ns(limits, bytes), window->round_trip_ns);
+}
+
+void send_window_answered(struct send_window *window, struct window_limits limits,
+                          struct window_sample sample, uint64_t now_ns) {
+    const uint64_t sample_ns =
+        min_of(max_of(sample.round_trip_ns, UINT64_C(1)), HOPS_PER_PERIOD * limits.hop_ns);
+    if (window->base_ns == 0 || sample_ns > window->round_trip_ns) {
+        window->round_trip_ns = sample_ns;
+    }
+    window->round_trip_ns -= (window->round_trip_ns - sample_ns) / DECAY_DIVISOR;
+    window->base_ns = window->base_ns == 0 ? sample_ns : min_of(window->base_ns, sample_ns);
+    window->answered_ns = now_ns;
+    if (send_window_has_queue(window, limits)) {
+        window->open_ns =
+            time_later(window->open_ns, now_ns) + pause_ns(window, limits, sample.bytes);
+        window->growth_bytes /= 2;
+    } else if (sample.was_limit && window->growth_bytes < GROWTH_BYTES_MAX) {
+        window->growth_bytes += sample.bytes / 2;
+    }
+}
+
+void send_window_timed_out(struct send_window *window) {
+    window->growth_bytes /= 2;
+}

@@ -1,0 +1,174 @@
+/* The tree, in virtual time: what a new record costs, and that it arrives within the bound. */
+#include "membership/wire/message.h"
+#include "tests/sim/stage.h"
+#include "tests/support/tier.h"
+#include <criterion/criterion.h>
+
+enum { ZONES = 3, THIN_LINK = 3000 };
+
+static struct stage stage;
+
+static void form(uint32_t hosts, uint64_t zones, uint64_t seed) {
+    stage_init(&stage, hosts, seed);
+    stage.settings.zones = zones;
+    stage.settings.builds_views = false;
+    cr_assert(stage_form(&stage));
+    stage_run(&stage, 10 * STAGE_SECOND);
+    stage_reset(&stage);
+}
+
+static uint64_t bound_ns(void) {
+    return membership_dissemination_bound_ns(sim_gossip(stage.sim, 0)->membership);
+}
+
+static uint32_t version_at(uint32_t host, uint32_t subject) {
+    return sim_look(stage.sim, host, subject)->record->payload_version;
+}
+
+/* The running members that lack the subject's latest record. */
+static uint32_t lacking(uint32_t subject) {
+    uint32_t count = 0;
+    for (uint32_t host = 0; host < stage.settings.hosts; host++) {
+        count +=
+            sim_is_up(stage.sim, host) && version_at(host, subject) != version_at(subject, subject);
+    }
+    return count;
+}
+
+static void update(uint32_t host) {
+    stage_act(&stage, SIM_METADATA, host, 1, 0, 0);
+}
+
+static struct sim_hosts zone(uint32_t number) {
+    return (struct sim_hosts){number, stage.settings.hosts / ZONES, ZONES};
+}
+
+static void both_ways(uint8_t kind, struct sim_hosts one, struct sim_hosts other, int64_t amount) {
+    sim_act(stage.sim,
+            &(struct sim_action){.kind = kind, .who = one, .other = other, .amount = amount});
+    sim_act(stage.sim,
+            &(struct sim_action){.kind = kind, .who = other, .other = one, .amount = amount});
+}
+
+/* The members update in turn. Each one's record must have arrived when the bound has passed. */
+static void stream_within_bound(uint32_t updates, uint64_t gap_ns) {
+    const uint32_t hosts = stage.settings.hosts, behind = (uint32_t)(bound_ns() / gap_ns);
+    uint32_t versions[updates];
+    for (uint32_t i = 0; i < updates + behind; i++) {
+        for (uint32_t host = 0; host < hosts && i >= behind; host++) {
+            cr_assert_geq(version_at(host, (i - behind) % hosts), versions[i - behind],
+                          "update %u at host %u", i - behind, host);
+        }
+        if (i < updates) {
+            update(i % hosts);
+        }
+        stage_run(&stage, gap_ns);
+        if (i < updates) {
+            versions[i] = version_at(i % hosts, i % hosts);
+        }
+    }
+}
+
+static void heal_and_end(void) {
+    stage_heal(&stage);
+    cr_assert_eq(stage_end(&stage), 0);
+}
+
+Test(updating, a_record_costs_two_packets_per_member) {
+    enum { HOSTS = 99, UPDATES = 10 };
+    form(HOSTS, ZONES, 1);
+    for (uint32_t host = 0; host < UPDATES; host++) {
+        update(host);
+        stage_run(&stage, 5 * STAGE_MS);
+        cr_assert_eq(lacking(host), 0);
+        stage_run(&stage, STAGE_SECOND);
+    }
+    cr_assert_eq(stage.tally.packets[MESSAGE_GOSSIP], 0);
+    cr_assert_leq(stage.tally.packets[MESSAGE_TREE], 2.1 * HOSTS * UPDATES);
+    heal_and_end();
+}
+
+Test(updating, a_hundred_updates_a_second_meet_the_bound_despite_loss) {
+    form(60, ZONES, 1);
+    stage_act(&stage, SIM_LOSS, 0, 1, 0, SIM_MILLION / 10);
+    stream_within_bound(300, 10 * STAGE_MS);
+    heal_and_end();
+}
+
+/* Each hop takes as long as the bound assumes. */
+Test(updating, a_distant_zone_is_not_mistaken_for_a_thin_link) {
+    form(12, ZONES, 1);
+    both_ways(SIM_LINK_DELAY, zone(0), zone(2), 50 * STAGE_MS);
+    both_ways(SIM_LINK_DELAY, zone(1), zone(2), 50 * STAGE_MS);
+    stage_run(&stage, 20 * STAGE_SECOND);
+    stream_within_bound(300, 10 * STAGE_MS);
+    heal_and_end();
+}
+
+/* The crashes come before the update, or while it is at the head, the roots or the delegates. */
+Test(updating, crashed_delegates_are_bypassed, TIER_CI) {
+    for (uint32_t step = 0; step < 6; step++) {
+        form(90, step % 2 == 0 ? ZONES : 0, 1 + step);
+        update(0);
+        stage_run(&stage, step * STAGE_MS / 4);
+        stage_act(&stage, SIM_CRASH, 1 + step * 10, 30, 0, 0);
+        stage_run(&stage, bound_ns());
+        cr_assert_eq(lacking(0), 0, "step %u", step);
+        heal_and_end();
+    }
+}
+
+/* One of the six is the head of the other member of its zone. */
+Test(updating, a_record_gets_past_a_stalled_head) {
+    form(6, ZONES, 1);
+    for (uint32_t stalled = 0; stalled < 6; stalled++) {
+        const uint32_t origin = (stalled + ZONES) % 6;
+        stage_act(&stage, SIM_STALL_GOSSIP, stalled, 1, 2 * bound_ns(), 0);
+        update(origin);
+        stage_run(&stage, bound_ns());
+        cr_assert_eq(lacking(origin), 1);
+        stage_run(&stage, 5 * STAGE_SECOND);
+    }
+    heal_and_end();
+}
+
+Test(updating, relays_bridge_two_zones_that_have_lost_each_other) {
+    form(30, ZONES, 1);
+    both_ways(SIM_CUT, zone(0), zone(1), 0);
+    stream_within_bound(30, 100 * STAGE_MS);
+    heal_and_end();
+}
+
+Test(updating, relays_bridge_a_cut_within_a_zone) {
+    form(30, 0, 1);
+    both_ways(SIM_CUT, (struct sim_hosts){0, 10, 1}, (struct sim_hosts){10, 10, 1}, 0);
+    stream_within_bound(30, 100 * STAGE_MS);
+    heal_and_end();
+}
+
+/* The uplink is the thinnest that the manual allows. */
+static void flood_thin_link(uint32_t hosts, uint32_t together, uint64_t gap_ns) {
+    form(hosts, ZONES, hosts);
+    sim_act(stage.sim,
+            &(struct sim_action){.kind = SIM_UPLINK, .who = zone(2), .amount = THIN_LINK});
+    stage_run(&stage, 10 * STAGE_SECOND);
+    for (uint32_t i = 0; i < 10 * STAGE_SECOND / gap_ns; i++) {
+        stage_act(&stage, SIM_METADATA, i * together % hosts, together, 0, 0);
+        stage_run(&stage, gap_ns);
+    }
+    stage_run(&stage, 3 * STAGE_SECOND);
+    cr_assert_eq(stage.tally.changes[HENGE_SUSPECT], 0, "%u hosts", hosts);
+    for (uint32_t host = 0; host < hosts; host++) {
+        cr_assert_eq(lacking(host), 0, "%u hosts", hosts);
+    }
+    heal_and_end();
+}
+
+Test(updating, no_rate_of_updates_overflows_a_thin_link, TIER_CI) {
+    static const uint32_t sizes[] = {9, 15, 30, 60};
+    for (size_t i = 0; i < sizeof(sizes) / sizeof(*sizes); i++) {
+        flood_thin_link(sizes[i], 1, STAGE_SECOND);
+        flood_thin_link(sizes[i], 1, 10 * STAGE_MS);
+        flood_thin_link(sizes[i], sizes[i], 100 * STAGE_MS);
+    }
+}
