@@ -22,6 +22,7 @@ static const struct bug {
     {MUTANT_MISSED_PING_KILLS, "MISSED_PING_KILLS"},
     {MUTANT_CRASH_UNSEEN, "CRASH_UNSEEN"},
     {MUTANT_REPAIR_NEVER, "REPAIR_NEVER"},
+    {MUTANT_DECLINES_UNCOUNTED, "DECLINES_UNCOUNTED"},
 };
 
 static struct run_options options = {.mask = CHECKERS_ALL};

@@ -17,7 +17,12 @@ enum {
     INSTALL_S_MAX = 20,   /* from one installed ring to the next */
     DELAY_MS_MAX = 30000, /* of a removal with the storage policy */
     POLICY_STREAM = 100,  /* of random numbers; the others are named by a kind of action */
-    CORE_S = 2            /* from healing until the core is up again */
+    BURSTS_MAX = 3,
+    BURST_UPDATES_MAX = 30,
+    BURST_GAP_MS_MAX = 100,
+    BURST_S_MAX = 4,
+    TREE_HOPS = 4, /* from an origin to the leaves */
+    CORE_S = 2     /* from healing until the core is up again */
 };
 
 static uint64_t draw(struct scenario *scenario, uint64_t from, uint64_t to) {
@@ -259,6 +264,38 @@ static void draw_installs(struct scenario *scenario) {
     }
 }
 
+/* Members update together or in quick succession. Half the time, some crash just after the last
+ * update has started, when they may be its head, roots or delegates. */
+static void add_burst(struct scenario *scenario, uint64_t at_ns) {
+    const uint64_t gap_ns = draw(scenario, 0, BURST_GAP_MS_MAX * NS_PER_MS);
+    for (uint64_t left = draw(scenario, 1, BURST_UPDATES_MAX); left > 0; left--) {
+        at_ns += gap_ns;
+        add_fault(scenario, SIM_METADATA, at_ns);
+    }
+    const struct sim_network *network = &scenario->settings.network;
+    const uint64_t way_ns = TREE_HOPS * (network->delay_ns + network->delay_random_ns);
+    if (chance(scenario, 50)) {
+        add_fault(scenario, SIM_CRASH, at_ns + draw(scenario, 0, way_ns));
+    }
+}
+
+/* Half of the clusters have bursts, which are drawn apart from the faults. Each is likely to start
+ * soon after some other action, while the members' lists still differ. */
+static void draw_bursts(struct scenario *scenario, uint64_t healed_ns) {
+    const struct random of_faults = scenario->random;
+    const size_t actions = scenario->count;
+    const uint64_t first_ns = BOOT_S * NS_PER_S, last_ns = healed_ns - BURST_S_MAX * NS_PER_S;
+    scenario->random = random_of_seed(hash64_pair(scenario->settings.seed, SIM_METADATA));
+    for (uint64_t left = chance(scenario, 50) ? draw(scenario, 1, BURSTS_MAX) : 0; left > 0;
+         left--) {
+        const uint64_t after_ns = scenario->actions[draw(scenario, 0, actions - 1)].at_ns +
+                                  draw(scenario, 0, BURST_S_MAX * NS_PER_S);
+        const bool fits = after_ns >= first_ns && after_ns <= last_ns;
+        add_burst(scenario, fits ? after_ns : draw(scenario, first_ns, last_ns));
+    }
+    scenario->random = of_faults;
+}
+
 /* A quarter of the clusters have the storage policy, which is also drawn apart from the faults. The
  * faults are short, so most of them get a delay and a tolerance that let deaths and removals
  * occur. */
@@ -286,6 +323,7 @@ void swarm_draw(struct scenario *scenario, uint32_t hosts) {
     scenario->is_settling = true;
     (void)scenario_complete(scenario);
     const uint64_t healed_ns = draw_faults(scenario);
+    draw_bursts(scenario, healed_ns);
     draw_installs(scenario);
     swarm_correlate(scenario, BOOT_S * NS_PER_S, healed_ns);
     draw_policy(scenario);
