@@ -279,7 +279,9 @@ static bool send_copies(struct tree_scope scope, struct tree_delivery *delivery)
 static uint64_t tokens_ready_ns(struct tree_scope scope, const struct tree_delivery *delivery) {
     const struct token_bucket *packets = &scope.sender->packets;
     const uint64_t half_ns = packets->full_ns - min_of(packets->full_ns, packets->burst_ns / 2);
-    return time_later(token_bucket_ready(packets), delivery->copies > 0 ? half_ns : 0);
+    const uint64_t any_ns =
+        token_bucket_has(packets, scope.state->now_ns) ? 0 : token_bucket_ready(packets);
+    return time_later(any_ns, delivery->copies > 0 ? half_ns : 0);
 }
 
 bool tree_delivery_step(struct tree_scope scope, struct tree_delivery *delivery) {
