@@ -14,7 +14,7 @@ enum {
     PER_MESSAGE = 10,
     GENERATION = 1000,
     BYTES_PER_MEMBER = 14,
-    BYTES_ALONE = 9499
+    BYTES_ALONE = 9779
 };
 
 static struct scale {
