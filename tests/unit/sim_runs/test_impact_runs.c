@@ -119,7 +119,8 @@ Test(impact_runs, hints_flag_a_crash_sooner) {
 Test(impact_runs, a_link_delay_has_a_direction_and_an_end) {
     run("duration 12\nat 5 link-delay 0 80ms to rest\nat 10 mark\nat 10 metadata 0");
     cr_expect_geq(result.figures.dissemination.median_ns, 80 * NS_PER_MS);
-    run("duration 12\nat 5 link-delay 0 80ms to rest\nat 10 mark\nat 10 metadata 1");
+    /* With more nodes, host 0 might have to pass the record on. */
+    run("nodes 2\nduration 12\nat 5 link-delay 0 80ms to rest\nat 10 mark\nat 10 metadata 1");
     cr_expect_lt(result.figures.dissemination.max_ns, 80 * NS_PER_MS);
     run("duration 12\nat 5 link-delay 0 80ms to rest for 2\nat 10 mark\nat 10 metadata 0");
     cr_expect_lt(result.figures.dissemination.max_ns, 80 * NS_PER_MS);

@@ -70,7 +70,8 @@ Test(swarm, drawn_scenarios_have_all_kinds_and_stay_in_range) {
         }
         bool is_always = kind == SIM_START || kind == SIM_HEAL;
         cr_expect_gt(seen[kind], 10, "kind %zu in %u of 300 seeds", kind, seen[kind]);
-        const uint32_t limit = kind == SIM_CUT ? 270 : 200; /* most runs begin with incidents */
+        /* Most runs begin with incidents, and many bursts of updates end with crashes. */
+        const uint32_t limit = kind == SIM_CUT ? 270 : kind == SIM_CRASH ? 230 : 200;
         cr_expect(is_always || seen[kind] < limit, "kind %zu in %u of 300 seeds", kind, seen[kind]);
     }
     cr_expect_gt(small, 200);
