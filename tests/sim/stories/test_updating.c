@@ -110,7 +110,7 @@ Test(updating, crashed_delegates_are_bypassed, TIER_CI) {
     for (uint32_t step = 0; step < 6; step++) {
         form(90, step % 2 == 0 ? ZONES : 0, 1 + step);
         update(0);
-        stage_run(&stage, step * STAGE_MS / 4);
+        stage_run(&stage, (10 + step) * STAGE_MS / 4); /* it starts after half a window */
         stage_act(&stage, SIM_CRASH, 1 + step * 10, 30, 0, 0);
         stage_run(&stage, bound_ns());
         cr_assert_eq(lacking(0), 0, "step %u", step);
