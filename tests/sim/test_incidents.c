@@ -306,20 +306,19 @@ Test(incidents, i24_needs_a_majority_that_remembers) {
 }
 
 /* The cut is one-way, so it might have leaked, and the newcomers may have been confirmed. */
-Test(incidents, i24_counts_newcomers_only_if_they_keep_a_majority) {
-    for (int variant = 0; variant < 3; variant++) {
-        const bool have_majority = variant > 0, have_had_time = variant != 1;
+Test(incidents, i24_counts_newcomers_only_if_they_have_a_majority) {
+    for (int have_majority = 0; have_majority <= 1; have_majority++) {
         begin(&checker_absences);
-        cut((struct sim_hosts){4, 2 + SPARES, 1}, (struct sim_hosts){0, 4, 1}, 30);
+        cut((struct sim_hosts){4, 2 + SPARES, 1}, (struct sim_hosts){0, 4, 1}, 10);
         for (uint32_t host = HOSTS; host < HOSTS + SPARES; host++) {
             start(host, 5);
             watch.hosts[host].claims_majority = have_majority;
         }
-        waits(have_had_time ? 20 : 2);
+        waits(2);
         for (uint32_t host = 4; host < HOSTS + SPARES; host++) {
             cr_expect_not(sees(host, 0, HENGE_DEAD));
         }
-        cr_expect_eq(waits(100), have_majority && have_had_time, "variant %d", variant);
+        cr_expect_eq(waits(100), have_majority);
     }
 }
 

@@ -1,7 +1,7 @@
 /* tools/sim/checkers/majority/i24_absences.c - I24: an owner that was absent finds out.
  *
  * It was absent if an incident (incident.h) hit it, and either an owner in the majority or more
- * than half of all owners considered it dead. Newcomers without a lasting majority do not count. It must have counted an absence once the healed
+ * than half of all owners considered it dead. Newcomers without a majority do not count. It must have counted an absence once the healed
  * cluster has had time to settle, provided that the death is remembered: a witness still runs, or
  * the death had time to spread through a majority that has existed ever since. This holds for cuts
  * of any kind, and keeps I21 and I23 from being met by ignoring reports. */
@@ -53,16 +53,6 @@ static bool speaks_for_majority(const struct watch *watch, uint32_t host, uint32
             sides->hosts[host].place_ns + sides->notice_ns <= watch->now_ns);
 }
 
-/* A minority cannot outvote the others by growing. A newcomer with a majority may have been
- * confirmed, but one that has joined during the incident takes a while to notice its side. */
-static bool has_vote(const struct watch *watch, uint32_t host) {
-    const struct true_sides *sides = &watch->incidents.sides;
-    const uint64_t begin_ns = watch->incidents.current.begin_ns;
-    const bool is_noticing =
-        watch->hosts[host].booted_ns >= begin_ns && watch->now_ns < begin_ns + sides->notice_ns;
-    return !sides->hosts[host].is_newcomer || (watch->hosts[host].claims_majority && !is_noticing);
-}
-
 static void on_change(struct watch *watch, void *state, const struct sight *sight) {
     struct absences *own = state;
     const struct true_sides *sides = &watch->incidents.sides;
@@ -79,7 +69,10 @@ static void on_change(struct watch *watch, void *state, const struct sight *sigh
         incident_spares(watch, sight->subject)) {
         return;
     }
-    death->owners += has_vote(watch, sight->host) && sight->version == death->version;
+    /* A minority cannot outvote the others by growing. */
+    const bool has_vote =
+        !sides->hosts[sight->host].is_newcomer || watch->hosts[sight->host].claims_majority;
+    death->owners += has_vote && sight->version == death->version;
     if (speaks_for_majority(watch, sight->host, sight->subject) ||
         is_majority(death->owners, sides->owners)) {
         own->hosts[sight->subject].debt =
