@@ -54,15 +54,17 @@ static uint64_t belief_deadline(const struct group_side *standing, const struct 
 static enum side update_standing(struct group_side *standing, const struct node_state *state,
                                  enum group group, const struct sample *sample) {
     const enum side side = side_in(state, group, sample);
+    const struct head_count count = count_of(state->owners, group);
+    const bool has_new_death = count.missing > standing->missing;
+    standing->missing = count.missing;
     if (side != SIDE_MINORITY) {
         standing->lost_ns = TIME_NEVER;
         standing->has_majority |= side == SIDE_MAJORITY;
         return side;
     }
-    const struct head_count count = count_of(state->owners, group);
     standing->lost_ns = time_earlier(standing->lost_ns, state->now_ns);
     /* There is nothing to wait for if not even the suspects would make a majority. */
-    if (belief_deadline(standing, state) <= state->now_ns ||
+    if (has_new_death || belief_deadline(standing, state) <= state->now_ns ||
         !is_majority(count.alive + count.suspect, head_count_total(count))) {
         standing->has_majority = false;
     }

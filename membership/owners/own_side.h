@@ -23,8 +23,10 @@ enum { EXCUSE_PERIODS = 8 };
 struct group_side {
     struct quorum_check quorum_check;
     /* Follows the side, but survives SILENT_PERIODS in a minority, since a suspicion or a brief
-     * outage may be all that there is to it. */
+     * outage may be all that there is to it. A death ends that time: the node's notices will state
+     * that it had no majority, so the dead member will assume that it has missed nothing. */
     bool has_majority;
+    uint32_t missing; /* members of the group, at the last update */
     uint64_t lost_ns; /* since when it has been in a minority, or TIME_NEVER */
 };
 

@@ -312,11 +312,13 @@ Test(incidents, i24_counts_newcomers_only_if_they_have_a_majority) {
         cut((struct sim_hosts){4, 2 + SPARES, 1}, (struct sim_hosts){0, 4, 1}, 10);
         for (uint32_t host = HOSTS; host < HOSTS + SPARES; host++) {
             start(host, 5);
-            watch.hosts[host].claims_majority = have_majority;
+            watch.hosts[host].claims_majority = true;
         }
         waits(2);
         for (uint32_t host = 4; host < HOSTS + SPARES; host++) {
             cr_expect_not(sees(host, 0, HENGE_DEAD));
+            watch.hosts[host].claims_majority = have_majority;
+            checker->on_step(&watch, state, host);
         }
         cr_expect_eq(waits(100), have_majority);
     }

@@ -43,6 +43,21 @@ Test(own_side, suspicions_cost_the_majority_after_two_periods_and_deaths_immedia
     cr_assert_not(membership_has_majority(node));
 }
 
+/* The dead member will be told that this node had no majority, and count no absence. */
+Test(own_side, a_death_in_a_minority_ends_the_claim_although_the_suspects_could_restore_it) {
+    form(3);
+    for_each(1, 2, suspect);
+    run(SECOND);
+    cr_assert(membership_has_majority(node));
+    declare_dead(2);
+    cr_assert_not(membership_has_majority(node));
+    announce(1);
+    cr_assert(membership_has_majority(node));
+    suspect(1);
+    run(SECOND);
+    cr_assert(membership_has_majority(node), "an earlier death does not");
+}
+
 Test(own_side, a_majority_of_the_voters_is_not_enough_without_one_of_the_owners) {
     form(3);
     for_each(3, 6, boot);

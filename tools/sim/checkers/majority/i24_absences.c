@@ -1,10 +1,11 @@
 /* tools/sim/checkers/majority/i24_absences.c - I24: an owner that was absent finds out.
  *
  * It was absent if an incident (incident.h) hit it, and either an owner in the majority or more
- * than half of all owners considered it dead. Newcomers without a majority do not count. It must have counted an absence once the healed
- * cluster has had time to settle, provided that the death is remembered: a witness still runs, or
- * the death had time to spread through a majority that has existed ever since. This holds for cuts
- * of any kind, and keeps I21 and I23 from being met by ignoring reports. */
+ * than half of all owners considered it dead. A newcomer counts only if it still claims a majority
+ * once it has seen the death. The owner must have counted an absence once the healed cluster has
+ * had time to settle, provided that the death is remembered: a witness still runs, or the death had
+ * time to spread through a majority that has existed ever since. This holds for cuts of any kind,
+ * and keeps I21 and I23 from being met by ignoring reports. */
 #include "membership/rules/majority.h"
 #include "tools/sim/checkers/checker.h"
 #include <stdlib.h>
@@ -25,23 +26,32 @@ struct debt {
     bool has_spread;
 };
 
+/* A host has considered this version of the subject dead. */
+struct ballot {
+    uint32_t host, subject, version;
+};
+
 struct absences {
     struct absentee {
         struct death death;
         struct debt debt;
     } * hosts;
+    struct ballot *ballots; /* of newcomers, until their next step */
+    uint32_t ballots_count;
 };
 
 static bool init(struct watch *watch, void *state) {
     struct absences *own = state;
     own->hosts = calloc(watch->hosts_count, sizeof(*own->hosts));
-    return own->hosts != NULL;
+    own->ballots = calloc(watch->hosts_count, sizeof(*own->ballots));
+    return own->hosts != NULL && own->ballots != NULL;
 }
 
 static void deinit(struct watch *watch, void *state) {
     struct absences *own = state;
     (void)watch;
     free(own->hosts);
+    free(own->ballots);
 }
 
 /* A node that has just returned may still act on what it saw in a minority. */
@@ -51,6 +61,23 @@ static bool speaks_for_majority(const struct watch *watch, uint32_t host, uint32
            (sides->hosts[host].place == PLACE_MAJORITY &&
             sides->hosts[subject].place != PLACE_MAJORITY &&
             sides->hosts[host].place_ns + sides->notice_ns <= watch->now_ns);
+}
+
+static void count(struct watch *watch, struct absences *own, struct ballot ballot, bool has_vote) {
+    struct absentee *absentee = &own->hosts[ballot.subject];
+    struct death *death = &absentee->death;
+    /* A member may learn of its death before the last observer does. */
+    if (death->is_counted) {
+        return;
+    }
+    death->owners += has_vote && ballot.version == death->version;
+    if (speaks_for_majority(watch, ballot.host, ballot.subject) ||
+        is_majority(death->owners, watch->incidents.sides.owners)) {
+        absentee->debt = (struct debt){.since_ns = watch->now_ns,
+                                       .boots = watch->hosts[ballot.subject].boots,
+                                       .witness = ballot.host,
+                                       .witness_boots = watch->hosts[ballot.host].boots};
+    }
 }
 
 static void on_change(struct watch *watch, void *state, const struct sight *sight) {
@@ -64,22 +91,29 @@ static void on_change(struct watch *watch, void *state, const struct sight *sigh
     if (sight->generation != death->generation || sight->version > death->version) {
         *death = (struct death){.generation = sight->generation, .version = sight->version};
     }
-    /* A member may learn of its death before the last observer does. */
-    if (death->is_counted || sides->hosts[sight->host].listing == UNLISTED ||
-        incident_spares(watch, sight->subject)) {
+    if (sides->hosts[sight->host].listing == UNLISTED || incident_spares(watch, sight->subject)) {
         return;
     }
-    /* A minority cannot outvote the others by growing. */
-    const bool has_vote =
-        !sides->hosts[sight->host].is_newcomer || watch->hosts[sight->host].claims_majority;
-    death->owners += has_vote && sight->version == death->version;
-    if (speaks_for_majority(watch, sight->host, sight->subject) ||
-        is_majority(death->owners, sides->owners)) {
-        own->hosts[sight->subject].debt =
-            (struct debt){.since_ns = watch->now_ns,
-                          .boots = watch->hosts[sight->subject].boots,
-                          .witness = sight->host,
-                          .witness_boots = watch->hosts[sight->host].boots};
+    const struct ballot ballot = {sight->host, sight->subject, sight->version};
+    const bool is_newcomer = sides->hosts[sight->host].is_newcomer;
+    count(watch, own, ballot, !is_newcomer);
+    if (is_newcomer && own->ballots_count < watch->hosts_count) {
+        own->ballots[own->ballots_count++] = ballot;
+    }
+}
+
+/* A minority cannot outvote the others by growing, unless it acts as a majority. */
+static void on_step(struct watch *watch, void *state, uint32_t host) {
+    struct absences *own = state;
+    for (uint32_t i = own->ballots_count; i > 0; i--) {
+        const struct ballot ballot = own->ballots[i - 1];
+        if (ballot.host != host) {
+            continue;
+        }
+        own->ballots[i - 1] = own->ballots[--own->ballots_count];
+        if (watch->hosts[host].claims_majority) {
+            count(watch, own, ballot, true);
+        }
     }
 }
 
@@ -143,5 +177,6 @@ const struct checker checker_absences = {.number = 24,
                                          .init = init,
                                          .deinit = deinit,
                                          .on_change = on_change,
+                                         .on_step = on_step,
                                          .on_absence = on_absence,
                                          .on_sample = on_sample};
