@@ -104,6 +104,9 @@ static void receive_tree(struct membership *membership, struct incoming_message 
     if (!tree_receive(&membership->tree, state, incoming, &request)) {
         return;
     }
+    /* A batch from a member with larger datagrams may not fit into this node's. Its whole zone may
+     * then decline, whereas gossip packs the records anew. */
+    incoming->is_on_tree = request.updates_bytes <= tree_capacity(state);
     apply_updates(membership, incoming, request.count, MERGE_GOSSIP);
     if ((request.flags & TREE_LAGGING) != 0) {
         anti_entropy_lagging(&membership->anti_entropy, state);

@@ -25,7 +25,7 @@ static bool should_gossip(struct membership *membership, const struct merge_caus
     const enum merge_origin origin = cause->origin;
     /* The tree delivers a record by itself. But if it has overtaken the gossip about a change of
      * liveness, this node would otherwise drop out of that. */
-    if (cause->incoming != NULL && cause->incoming->header.type == MESSAGE_TREE &&
+    if (cause->incoming != NULL && cause->incoming->is_on_tree &&
         transition_only_replaces_record(transition)) {
         return false;
     }

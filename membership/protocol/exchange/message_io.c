@@ -9,7 +9,7 @@ bool incoming_begin(struct incoming_message *incoming, const uint8_t *message, s
     incoming->reader = bytes_reader_of(message, bytes);
     incoming->source = source;
     incoming->noted = incoming->next = 0;
-    incoming->is_duplicate = false;
+    incoming->is_duplicate = incoming->is_on_tree = false;
     incoming->stores = bytes > MESSAGE_STORES_AT ? message[MESSAGE_STORES_AT] : 0;
     return message_header_get(&incoming->reader, &incoming->header);
 }

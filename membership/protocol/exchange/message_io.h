@@ -26,6 +26,7 @@ struct incoming_message {
     const struct packet_source *source;
     uint8_t stores;       /* the second byte of the header */
     bool is_duplicate;    /* set by its handler: it only repeats what this node has */
+    bool is_on_tree;      /* likewise: this node can pass its records on without gossip */
     uint32_t noted, next; /* the number of validated updates, and the next one to read */
     struct update checked[MESSAGE_UPDATES_MAX]; /* each with a reference to its known record */
 };

@@ -99,6 +99,22 @@ Test(tree, records_are_gossiped_while_any_member_lacks_the_feature) {
     cluster_destroy(cluster);
 }
 
+/* One zone is behind a tunnel, so its members cannot pass on a full batch of the other. */
+Test(tree, a_zone_with_smaller_datagrams_gets_a_burst_within_the_bound) {
+    enum { MEMBERS = 60, SMALL_PAYLOAD_BYTES = 1000 };
+    struct cluster *cluster = tree_cluster(MEMBERS);
+    for (uint32_t i = 0; i < MEMBERS; i += 2) {
+        cluster->nodes[i + 1].membership->state.settings.payload_bytes_max = SMALL_PAYLOAD_BYTES;
+        cluster_set_weight(cluster, i, 7);
+    }
+    cluster_run(cluster, membership_dissemination_bound_ns(cluster->nodes[0].membership));
+    for (uint32_t i = 0; i < MEMBERS; i += 2) {
+        cr_assert_eq(reached(cluster, MEMBERS, i, 7), MEMBERS, "%u members have the record of %u",
+                     reached(cluster, MEMBERS, i, 7), i);
+    }
+    cluster_destroy(cluster);
+}
+
 static bool drop_tree(struct cluster *, uint32_t, uint32_t, uint8_t *message, size_t) {
     return message[0] != MESSAGE_TREE;
 }
