@@ -1,7 +1,8 @@
 /* membership/own_record.c - this node's own record: its generation, version and payload.
  *
- * Every change is gossiped ahead of all other updates. The record need not show what the owner has
- * set: place.h determines the ring state, and load_shedding.h may lower the weight or vnodes. */
+ * A new payload usually goes down the tree, and any other change is gossiped ahead of all other
+ * updates. The record need not show what the owner has set: place.h determines the ring state, and
+ * load_shedding.h may lower the weight or vnodes. */
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "membership/membership.h"
