@@ -275,13 +275,15 @@ static bool send_copies(struct tree_scope scope, struct tree_delivery *delivery)
     return true;
 }
 
-/* Repeats leave half of the tokens to first copies, which the dead would otherwise hold up. */
+/* Repeats leave half of the tokens to first copies, which the dead would otherwise hold up. Those
+ * of a batch need not: its window limits them, and new batches would leave them no token. */
 static uint64_t tokens_ready_ns(struct tree_scope scope, const struct tree_delivery *delivery) {
     const struct token_bucket *packets = &scope.sender->packets;
     const uint64_t half_ns = packets->full_ns - min_of(packets->full_ns, packets->burst_ns / 2);
     const uint64_t any_ns =
         token_bucket_has(packets, scope.state->now_ns) ? 0 : token_bucket_ready(packets);
-    return time_later(any_ns, delivery->copies > 0 ? half_ns : 0);
+    const bool yields = delivery->copies > 0 && scope.job->kind != JOB_BATCH;
+    return time_later(any_ns, yields ? half_ns : 0);
 }
 
 bool tree_delivery_step(struct tree_scope scope, struct tree_delivery *delivery) {

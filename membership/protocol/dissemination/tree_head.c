@@ -213,14 +213,18 @@ static bool pack(struct tree_head *head, struct node_state *state, uint32_t inde
 
 bool tree_head_next_batch(struct tree_head *head, struct node_state *state,
                           struct tree_batch *batch_out, uint64_t *due_ns) {
-    for (uint64_t lanes = head->waiting; lanes != 0; lanes &= lanes - 1) {
-        const uint32_t index = (uint32_t)__builtin_ctzll(lanes);
+    for (uint32_t i = 0; i < head->lanes_count; i++) {
+        const uint32_t index = (head->turn + i) % head->lanes_count;
         const struct tree_lane *lane = &head->lanes[index];
+        if ((head->waiting >> index & 1) == 0) {
+            continue;
+        }
         const uint64_t ready_ns =
             time_later(lane->window.open_ns, lane->is_behind ? 0 : lane->next_ns);
         if (ready_ns > state->now_ns) {
             *due_ns = time_earlier(*due_ns, ready_ns);
         } else if (pack(head, state, index, batch_out)) {
+            head->turn = index + 1;
             return true;
         }
     }

@@ -32,6 +32,7 @@ struct tree_head {
     struct tree_entry *entries;
     struct tree_lane *lanes; /* up to TREE_ZONES_MAX, whose indexes never change */
     uint32_t count, capacity, lanes_count, lanes_capacity;
+    uint32_t turn;    /* the lane that is tried first, so that all share a shortage of tokens */
     uint64_t waiting; /* a bit for each lane that may have unsent entries */
     uint64_t batches; /* so far */
 };
