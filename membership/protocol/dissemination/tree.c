@@ -38,14 +38,8 @@ bool tree_originate(struct tree *tree, const struct node_state *state) {
         (!tree->has_new_record && !is_supported(state))) {
         return false;
     }
-    /* Changes that an application makes in a row share a submission. */
-    if (!tree->has_new_record) {
-        const uint64_t window_ns =
-            time_earlier(state->settings.gossip_window_ns / 2, tree_interval_ns(state));
-        tree->submit_ns = time_later(tree->submit_ns, state->now_ns + window_ns);
-    }
     tree->has_new_record = true;
-    tree->due_ns = time_earlier(tree->due_ns, tree->submit_ns);
+    tree->due_ns = time_earlier(tree->due_ns, time_later(tree->submit_ns, state->now_ns));
     return true;
 }
 

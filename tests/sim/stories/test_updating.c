@@ -1,4 +1,5 @@
 /* The tree, in virtual time: what a new record costs, and that it arrives within the bound. */
+#include "membership/membership_internal.h"
 #include "membership/wire/message.h"
 #include "tests/sim/stage.h"
 #include "tests/support/tier.h"
@@ -110,7 +111,7 @@ Test(updating, crashed_delegates_are_bypassed, TIER_CI) {
     for (uint32_t step = 0; step < 6; step++) {
         form(90, step % 2 == 0 ? ZONES : 0, 1 + step);
         update(0);
-        stage_run(&stage, (10 + step) * STAGE_MS / 4); /* it starts after half a window */
+        stage_run(&stage, step * STAGE_MS / 4);
         stage_act(&stage, SIM_CRASH, 1 + step * 10, 30, 0, 0);
         stage_run(&stage, bound_ns());
         cr_assert_eq(lacking(0), 0, "step %u", step);
@@ -143,6 +144,48 @@ Test(updating, relays_bridge_a_cut_within_a_zone) {
     form(30, 0, 1);
     both_ways(SIM_CUT, (struct sim_hosts){0, 10, 1}, (struct sim_hosts){10, 10, 1}, 0);
     stream_within_bound(30, 100 * STAGE_MS);
+    heal_and_end();
+}
+
+/* The head has tokens for less than half of its batches. One zone also loses a batch. */
+Test(updating, a_head_that_is_short_of_tokens_starves_no_zone) {
+    enum { HOSTS = 16, MANY_ZONES = 8, GAP_NS = 20 * STAGE_MS };
+    stage_init(&stage, HOSTS, 1);
+    stage.settings.zones = MANY_ZONES;
+    stage.settings.config.gossip_packets_per_s = 100;
+    cr_assert(stage_form(&stage));
+    stage_run(&stage, 10 * STAGE_SECOND);
+    for (uint32_t round = 0; round < 8; round++) {
+        if (round == 4) {
+            sim_act(stage.sim, &(struct sim_action){.kind = SIM_CUT,
+                                                    .who = {0, 2, MANY_ZONES},
+                                                    .other = {1, 2, MANY_ZONES},
+                                                    .duration_ns = 100 * STAGE_MS});
+        }
+        const uint32_t version = version_at(0, 0);
+        for (uint64_t i = 0; i < bound_ns() / GAP_NS; i++) {
+            update(0);
+            stage_run(&stage, GAP_NS);
+        }
+        for (uint32_t host = 0; host < HOSTS; host++) {
+            cr_assert_gt(version_at(host, 0), version, "round %u, host %u", round, host);
+        }
+    }
+    heal_and_end();
+}
+
+Test(updating, a_burst_reaches_a_zone_with_smaller_datagrams) {
+    enum { HOSTS = 60, SMALLEST_PAYLOAD = 524 };
+    form(HOSTS, ZONES, 1);
+    for (uint32_t host = 2; host < HOSTS; host += ZONES) {
+        sim_gossip(stage.sim, host)->membership->state.settings.payload_bytes_max =
+            SMALLEST_PAYLOAD;
+    }
+    stage_act(&stage, SIM_METADATA, 0, HOSTS, 0, 0);
+    stage_run(&stage, bound_ns());
+    for (uint32_t host = 0; host < HOSTS; host++) {
+        cr_assert_eq(lacking(host), 0, "host %u", host);
+    }
     heal_and_end();
 }
 

@@ -274,7 +274,6 @@ static void add_burst(struct scenario *scenario, uint64_t at_ns) {
     }
     const struct sim_network *network = &scenario->settings.network;
     const uint64_t way_ns = TREE_HOPS * (network->delay_ns + network->delay_random_ns);
-    at_ns += scenario->settings.config.gossip_window_ms * NS_PER_MS / 2; /* at the origin */
     if (chance(scenario, 50)) {
         add_fault(scenario, SIM_CRASH, at_ns + draw(scenario, 0, way_ns));
     }
