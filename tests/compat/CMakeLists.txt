@@ -36,7 +36,7 @@ henge_test_program(test_compat test_compat.c)
 target_link_libraries(test_compat PRIVATE daemons henge_static PkgConfig::CRITERION Threads::Threads)
 
 # Runs the simulator's scenarios on two releases, for bench/stability/run.
-henge_test_program(mixed_cluster mixed/member.c mixed/mixed_cluster.c)
+henge_test_program(mixed_cluster mixed/member.c mixed/mixed_cluster.c mixed/updates.c)
 target_link_libraries(mixed_cluster PRIVATE sim_runs fleet)
 add_dependencies(mixed_cluster henge_shared henge_sim)
 
@@ -52,6 +52,7 @@ henge_compat_test(lists lists.sh NEEDS test_mixed_lists ARGUMENTS $<TARGET_FILE:
 henge_compat_test(messengers messengers.sh NEEDS henge_shared)
 henge_compat_test(oracle oracle.sh NEEDS data_oracle)
 henge_compat_test(stability stability.sh NEEDS mixed_cluster)
+henge_compat_test(updates updates.py NEEDS mixed_cluster)
 henge_compat_test(quorum quorum_upgrade.py NEEDS example_quorum WAITS 30)
 
 # These cover the release's whole interface, which includes the replication layer.

@@ -71,8 +71,10 @@ void mixed_member_start(struct mixed_member *member, struct mixed_world *world, 
     }
 }
 
-void mixed_member_stop(struct mixed_member *member, enum machine_state state) {
+void mixed_member_stop(struct mixed_member *member, struct mixed_world *world,
+                       enum machine_state state) {
     if (member->machine.node != NULL) {
+        updates_stop(&world->updates, member->machine.host, world->now_ns);
         CALL(member, events_unsubscribe)(member->events);
         machine_stop(&member->machine, state);
     }
@@ -82,7 +84,55 @@ static uint32_t number_of(const char *name) {
     return (uint32_t)strtoul(name + 1, NULL, 10);
 }
 
-static void observe_events(struct mixed_member *member, const struct mixed_world *world) {
+/* What a member's view shows of another one. All zero: it is not there. */
+struct listing {
+    bool is_alive;
+    uint64_t generation;
+    uint32_t update;
+};
+
+static struct listing listing_of(const struct mixed_member *member, const char *name) {
+    struct listing listing = {};
+    const struct henge_view *view;
+    struct henge_member found;
+    CALL(member, reader_begin)(member->machine.reader, &view);
+    if (CALL(member, members_find)(view, name, &found) == HENGE_OK) {
+        const char *value = CALL(member, member_metadata_get)(&found, SIM_METADATA_KEY);
+        listing.is_alive = found.status == HENGE_ALIVE;
+        listing.generation = found.generation;
+        listing.update = value != NULL ? (uint32_t)strtoul(value, NULL, 10) : 0;
+    }
+    CALL(member, reader_end)(member->machine.reader);
+    return listing;
+}
+
+bool mixed_member_is_current(const struct mixed_member *member, const struct mixed_member *subject,
+                             const struct mixed_world *world) {
+    const struct listing listing = listing_of(member, subject->machine.name);
+    return listing.is_alive && listing.generation >= world->started_ms[subject->machine.host] &&
+           listing.update == subject->update;
+}
+
+void mixed_member_update(struct mixed_member *member, struct mixed_world *world) {
+    struct delivery delivery = {.number = ++world->updates.count,
+                                .origin = member->machine.host,
+                                .since_ns = world->now_ns};
+    char value[16];
+    snprintf(value, sizeof(value), "%u", delivery.number);
+    struct henge_node *node = machine_node(&member->machine);
+    if (CALL(member, node_set_metadata)(node, SIM_METADATA_KEY, value) != HENGE_OK) {
+        errx(2, "%s cannot change its metadata", member->machine.name);
+    }
+    member->update = delivery.number;
+    for (uint32_t i = 0; i < world->fleet.processes_count; i++) {
+        delivery.observer = world->fleet.processes[i]->host;
+        if (delivery.observer != delivery.origin) {
+            updates_expect(&world->updates, delivery);
+        }
+    }
+}
+
+static void observe_events(struct mixed_member *member, struct mixed_world *world) {
     struct impact *impact = world->impact;
     struct henge_event event;
     while (CALL(member, events_next)(member->events, &event) == HENGE_OK) {
@@ -93,6 +143,10 @@ static void observe_events(struct mixed_member *member, const struct mixed_world
         if (is_up || is_dead || event.type == HENGE_MEMBER_SUSPECTED) {
             member_set_put(member->alive, number_of(event.name), is_up);
             impact_flag(impact, member->machine.host, number_of(event.name), !is_up);
+        }
+        if (is_up || event.type == HENGE_MEMBER_UPDATED) {
+            updates_seen(&world->updates, member->machine.host, number_of(event.name),
+                         listing_of(member, event.name).update, world->now_ns);
         }
         /* The death of an earlier process does not make the current one absent. */
         if (is_dead && event.generation >= world->started_ms[number_of(event.name)]) {
@@ -128,7 +182,7 @@ static uint32_t absences_in(const struct mixed_member *member, const struct heng
     return fields[0];
 }
 
-void mixed_member_poll(struct mixed_member *member, const struct mixed_world *world) {
+void mixed_member_poll(struct mixed_member *member, struct mixed_world *world) {
     const struct henge_view *view;
     (void)machine_poll(&member->machine, 1);
     CALL(member, reader_begin)(member->machine.reader, &view);

@@ -3,11 +3,15 @@
  *
  *     henge sim --scenario rack-returns --actions | mixed_cluster LIBHENGE.SO LIBHENGE.SO
  *
- * The hosts take the libraries in turn, and the seed decides which is first. The network has a
- * delay of 1 ms. The supported actions are start, crash, pause, cut and link-delay.
+ * The hosts take the libraries in turn, and the seed decides which is first. With --upgrade, all
+ * begin with the first library, and take the second when they restart. The network has a delay of
+ * 1 ms. The supported actions are start, crash, restart, metadata, pause, loss, cut and link-delay.
+ * No host has a data directory, so every restart is blank.
  *
  * Exit codes: 0 printed, 2 invalid usage, library or scenario. */
 #include "base/hash.h"
+#include "membership/rules/limits.h"
+#include "membership/state/dissemination_bound.h"
 #include "tests/compat/mixed/member.h"
 #include "tools/sim/engine/sim_memory.h"
 #include "tools/sim/impact/impact_report.h"
@@ -17,7 +21,7 @@
 
 #define TICK_NS NS_PER_MS
 
-enum { POLLS_PER_TICK = 100, WINDOW_BYTES = 256 * 1024 };
+enum { POLLS_PER_TICK = 100, WINDOW_BYTES = 256 * 1024, PPM_PER_PERCENT = 10000 };
 
 struct mixed_host {
     uint64_t requests_ns; /* when it next sends requests, as in tools/sim/engine/hints.c */
@@ -29,6 +33,7 @@ struct mixed_host {
 static struct scenario scenario;
 static struct mixed_world world;
 static struct mixed_host *hosts;
+static void *upgrade; /* the library of every restart, or null */
 
 /* The network. */
 
@@ -47,6 +52,17 @@ static void degrade(uint32_t from, uint32_t to, struct simnet_link *link) {
                 time_later(link->stream_delay_ns, TICK_NS + (uint64_t)action->amount);
         }
     }
+}
+
+static uint32_t loss_percent(void) {
+    uint32_t percent = 0;
+    for (size_t i = 0; i < scenario.count; i++) {
+        const struct sim_action *action = &scenario.actions[i];
+        if (action->kind == SIM_LOSS && is_active(action)) {
+            percent = (uint32_t)(action->amount / PPM_PER_PERCENT);
+        }
+    }
+    return percent;
 }
 
 static enum reach_state state_of(const void *context, uint32_t host) {
@@ -75,10 +91,19 @@ static void act(const struct sim_action *action, struct mixed_host *host) {
         mixed_member_start(&host->member, &world, action->amount);
     } else if (action->kind == SIM_PAUSE) {
         host->paused_until_ns = world.now_ns + action->duration_ns;
-    } else if (action->kind == SIM_CRASH) {
-        const bool is_off = !(action->flag & SIM_CRASH_PROCESS) &&
+    } else if (action->kind == SIM_METADATA && host->member.machine.node != NULL) {
+        mixed_member_update(&host->member, &world);
+    } else if (action->kind == SIM_CRASH || action->kind == SIM_RESTART) {
+        const bool is_off = !(action->kind == SIM_CRASH && (action->flag & SIM_CRASH_PROCESS)) &&
                             hash64_pair(host->member.machine.host, scenario.settings.seed) % 2 == 0;
-        mixed_member_stop(&host->member, is_off ? MACHINE_OFF : MACHINE_IDLE);
+        mixed_member_stop(&host->member, &world, is_off ? MACHINE_OFF : MACHINE_IDLE);
+    }
+}
+
+static void finish_restart(const struct sim_action *action, struct mixed_member *member) {
+    if (member->machine.node == NULL) {
+        member->machine.library = upgrade != NULL ? upgrade : member->machine.library;
+        mixed_member_start(member, &world, action->amount);
     }
 }
 
@@ -87,12 +112,21 @@ static void apply_actions(void) {
     bool has_changed = false;
     for (size_t i = 0; i < scenario.count; i++) {
         const struct sim_action *action = &scenario.actions[i];
-        has_changed |= is_due(action->at_ns) || is_due(action->at_ns + action->duration_ns);
-        for (uint32_t k = 0; k < action->who.count && is_due(action->at_ns); k++) {
-            act(action, &hosts[action->who.first + k * action->who.step]);
+        const bool begins = is_due(action->at_ns);
+        const bool ends = is_due(action->at_ns + action->duration_ns);
+        has_changed |= (begins || ends) && action->kind != SIM_METADATA;
+        for (uint32_t k = 0; k < action->who.count && (begins || ends); k++) {
+            struct mixed_host *host = &hosts[action->who.first + k * action->who.step];
+            if (begins) {
+                act(action, host);
+            }
+            if (ends && action->kind == SIM_RESTART) {
+                finish_restart(action, &host->member);
+            }
         }
     }
     if (has_changed) {
+        world.fleet.links.loss_percent = loss_percent();
         simnet_links_changed(world.fleet.network);
         impact_truth(world.impact, &truth);
     }
@@ -158,7 +192,50 @@ static json_t *counters_json(void) {
     return json_pack("{s:I,s:I}", "pauses", pauses, "unreadable_packets", unreadable);
 }
 
+static uint64_t bound_ns(void) {
+    const struct henge_config *config = &scenario.settings.config;
+    const struct gossip_pace pace = {.window_ns = config->gossip_window_ms * NS_PER_MS,
+                                     .tick_ns = config->gossip_tick_ms * NS_PER_MS,
+                                     .hop_ns =
+                                         config->probe_period_ms * NS_PER_MS / HOPS_PER_PERIOD,
+                                     .fanout = config->gossip_fanout,
+                                     .is_event_driven = scenario.settings.profile->is_event_driven};
+    return dissemination_bound(scenario.settings.hosts, &pace);
+}
+
+/* `outdated` counts the pairs of running members of which one lacks the other's current record. */
+static json_t *updates_json(void) {
+    json_int_t outdated = 0;
+    for (uint32_t i = 0; i < world.fleet.processes_count; i++) {
+        const uint32_t host = world.fleet.processes[i]->host;
+        for (uint32_t k = 0; k < world.fleet.processes_count; k++) {
+            const struct mixed_member *subject = &hosts[world.fleet.processes[k]->host].member;
+            outdated += !mixed_member_is_current(&hosts[host].member, subject, &world);
+        }
+        updates_stop(&world.updates, host, world.now_ns);
+    }
+    return json_pack("{s:I,s:I,s:I,s:I}", "delivered", (json_int_t)world.updates.delivered,
+                     "slowest_ms", (json_int_t)(world.updates.slowest_ns / NS_PER_MS), "bound_ms",
+                     (json_int_t)(bound_ns() / NS_PER_MS), "outdated", outdated);
+}
+
 /* Setting up. */
+
+static bool is_supported(const struct sim_action *action) {
+    switch (action->kind) {
+    case SIM_START:
+    case SIM_CRASH:
+    case SIM_METADATA:
+    case SIM_PAUSE:
+        return true;
+    case SIM_RESTART:
+        return (action->flag & SIM_RESTART_OTHER_ADDRESS) == 0;
+    case SIM_LOSS:
+        return action->amount % PPM_PER_PERCENT == 0;
+    default:
+        return sim_is_of_links(action->kind);
+    }
+}
 
 static void read_scenario(void) {
     static char text[SCENARIO_BYTES_MAX + 1];
@@ -177,10 +254,10 @@ static void read_scenario(void) {
         errx(2, "settle, stores and the settings of the network are not supported");
     }
     for (size_t i = 0; i < scenario.count; i++) {
-        const uint8_t kind = scenario.actions[i].kind;
-        if (kind != SIM_START && kind != SIM_CRASH && kind != SIM_PAUSE && !sim_is_of_links(kind)) {
+        if (!is_supported(&scenario.actions[i])) {
             scenario_verb_write(&scenario.actions[i], stderr);
-            errx(2, "this action is not supported; use start, crash, pause, cut and link-delay");
+            errx(2, "this action is not supported; use start, crash, restart at the same address, "
+                    "metadata, pause, loss in whole percents, cut and link-delay");
         }
     }
 }
@@ -201,7 +278,7 @@ static void create_world(void *const libraries[2]) {
     for (uint32_t i = 0; i < settings->hosts; i++) {
         struct machine *machine = &hosts[i].member.machine;
         snprintf(machine->name, sizeof(machine->name), "n%u", i);
-        machine->library = libraries[(i + settings->seed) % 2];
+        machine->library = libraries[upgrade != NULL ? 0 : (i + settings->seed) % 2];
         machine_connect(&world.fleet, machine, i);
         hosts[i].overdue = SIM_NOBODY;
         hosts[i].requests_ns = settings->hint_interval_ns > 0
@@ -212,15 +289,17 @@ static void create_world(void *const libraries[2]) {
 
 int main(int argc, char **argv) {
     struct impact_result result;
-    if (argc != 3) {
-        errx(2, "usage: mixed_cluster LIBHENGE.SO LIBHENGE.SO <SCENARIO");
+    const bool is_upgrade = argc > 1 && strcmp(argv[1], "--upgrade") == 0;
+    if (argc != 3 + is_upgrade) {
+        errx(2, "usage: mixed_cluster [--upgrade] LIBHENGE.SO LIBHENGE.SO <SCENARIO");
     }
-    void *const libraries[] = {library_load(argv[1]), library_load(argv[2])};
+    void *const libraries[] = {library_load(argv[argc - 2]), library_load(argv[argc - 1])};
+    upgrade = is_upgrade ? libraries[1] : NULL;
     read_scenario();
     create_world(libraries);
     run();
     impact_finish(world.impact, &result);
-    json_t *report =
-        json_pack("{s:o,s:o}", "impact", impact_json(&result), "counters", counters_json());
+    json_t *report = json_pack("{s:o,s:o,s:o}", "impact", impact_json(&result), "updates",
+                               updates_json(), "counters", counters_json());
     return json_dumpf(report, stdout, JSON_COMPACT) == 0 && puts("") >= 0 ? 0 : 2;
 }
