@@ -105,7 +105,7 @@ bool congestion_is_ruled_out(const struct detector *detector, uint32_t index) {
            !path_budget_is_congested(detector, index) && !MUTANT(ANSWERS_EARN_NOTHING);
 }
 
-static uint64_t thin_link_timeout_ns(const struct detector *detector, const struct peer *peer) {
+uint64_t congestion_retry_ns(const struct detector *detector, const struct peer *peer) {
     if (peers_known(&detector->peers, peer)->zone == detector->settings.zone) {
         return 0;
     }
@@ -131,5 +131,9 @@ static uint64_t standing_timeout_ns(const struct detector *detector, const struc
 }
 
 uint64_t congestion_timeout_ns(const struct detector *detector, const struct peer *peer) {
-    return max_of(thin_link_timeout_ns(detector, peer), standing_timeout_ns(detector, peer));
+    const bool is_slow =
+        zone_delay_may_be_slow_link(&detector->paths.zones[zone_of(detector, peer)].delay,
+                                    detector->peers.probed.count + 1, detector->settings.period_ns);
+    return max_of(is_slow ? congestion_retry_ns(detector, peer) : 0,
+                  standing_timeout_ns(detector, peer));
 }

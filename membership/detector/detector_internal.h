@@ -431,7 +431,9 @@ void congestion_pinged(struct detector *detector, const struct incoming *ping);
 bool congestion_acked(struct detector *detector, const struct incoming *ack);
 /* Returns whether the latest answer of the zone with this budget is recent, and was timely. */
 bool congestion_is_ruled_out(const struct detector *detector, uint32_t index);
-/* The timeout that a thin or recently congested link to the peer's zone calls for, or 0. */
+/* The least time before a ping to the peer is repeated, in case its zone's link is thin. */
+uint64_t congestion_retry_ns(const struct detector *detector, const struct peer *peer);
+/* The timeout that a slow or recently congested link to the peer's zone calls for, or 0. */
 uint64_t congestion_timeout_ns(const struct detector *detector, const struct peer *peer);
 
 /* link_quality.c */

@@ -97,8 +97,13 @@ static uint64_t usual_timeout(const struct detector *detector, const struct peer
     return timeout_ns < half_ns ? timeout_ns : half_ns;
 }
 
-uint64_t schedule_direct_timeout(const struct detector *detector, const struct peer *peer) {
+static uint64_t answer_timeout(const struct detector *detector, const struct peer *peer) {
     return time_later(usual_timeout(detector, peer), congestion_timeout_ns(detector, peer));
+}
+
+/* A link that may be thin gets fewer retries, but the probe is no longer for that. */
+uint64_t schedule_direct_timeout(const struct detector *detector, const struct peer *peer) {
+    return time_later(answer_timeout(detector, peer), congestion_retry_ns(detector, peer));
 }
 
 /* The duration of a probe. In SWIM it is the whole period, but with known round-trip times a probe
@@ -110,7 +115,8 @@ static uint64_t probe_length(const struct detector *detector, const struct peer 
         return period_ns;
     }
     uint64_t timeout_ns = schedule_direct_timeout(detector, peer);
-    uint64_t length_ns = (1 + INDIRECT_TIMEOUTS) * timeout_ns;
+    uint64_t length_ns =
+        time_later(2 * timeout_ns, (1 + INDIRECT_TIMEOUTS) * answer_timeout(detector, peer));
     /* The indirect stage must leave time for a reply, even from a distant peer. */
     uint64_t longest_ns = 2 * timeout_ns > period_ns ? 2 * timeout_ns : period_ns;
     /* Congestion delays or loses many pings, so the probe needs all of its retries. Poor local

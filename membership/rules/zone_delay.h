@@ -92,11 +92,16 @@ enum lateness zone_delay_judge(struct zone_delay *delay, struct timed_answer ans
 void zone_delay_learn(struct zone_delay *delay, struct timed_answer answer, bool is_congested,
                       uint32_t timeout_us, struct delay_clock clock);
 
-/* The least timeout for a ping, given that the latest round trip may have been spent in transmission
- * on the thinnest link. A few packets ahead of the ping then multiply its delay, and the retries of
- * a single probe would fill the queue. From 48 members, this is at most the usual minimum. */
+/* The least time before a ping is repeated, given that the latest round trip may have been spent in
+ * transmission on the thinnest link. A few packets ahead of the ping then multiply its delay, and
+ * the retries of a single probe would fill the queue. From 48 members, this is at most the usual
+ * minimum. */
 uint64_t zone_delay_least_timeout_ns(const struct zone_delay *delay, uint32_t members,
                                      uint64_t period_ns);
+/* Returns whether the link may be so slow that even one round of retries needs a longer probe.
+ * That takes at most 13 members, and by default a round trip of more than 22 ms. */
+bool zone_delay_may_be_slow_link(const struct zone_delay *delay, uint32_t members,
+                                 uint64_t period_ns);
 
 /* Returns true, once, if the last check that lost a ping was a while ago, and the zone has answered
  * promptly since. */
