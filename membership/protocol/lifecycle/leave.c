@@ -137,8 +137,8 @@ void leave_resend(struct leave *leave, struct node_state *state,
                   const struct incoming_message *incoming) {
     uint8_t type = incoming->header.type;
     if (leave->state != LEAVE_DONE || state->own_proof.kind != PROOF_OWNER ||
-        (type != MESSAGE_GOSSIP && type != MESSAGE_SYNC) || incoming->source->stream != 0 ||
-        !token_bucket_take(&state->notices, state->now_ns)) {
+        (type != MESSAGE_GOSSIP && type != MESSAGE_TREE && type != MESSAGE_SYNC) ||
+        incoming->source->stream != 0 || !token_bucket_take(&state->notices, state->now_ns)) {
         return;
     }
     const struct update own = merge_update_of(state, 0, false);

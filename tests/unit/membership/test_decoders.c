@@ -34,6 +34,7 @@ static bool keep(struct cluster *cluster, uint32_t from, uint32_t to, uint8_t *m
 static struct cluster *talkative(uint64_t seed) {
     struct cluster *cluster = cluster_create(seed);
     cluster->filter = keep;
+    cluster->features = HENGE_FEATURE_UPDATE_TREE;
     cluster_form(cluster, 6);
     cluster->loss_permille = 1000;
     struct record_fields fields;
@@ -57,9 +58,10 @@ static struct cluster *talkative(uint64_t seed) {
     return cluster;
 }
 
-static const uint8_t types[] = {
-    MESSAGE_JOIN, MESSAGE_JOIN_REPLY, MESSAGE_GOSSIP, MESSAGE_SYNC,      MESSAGE_GOSSIP_REPLY,
-    MESSAGE_PULL, MESSAGE_RECORDS,    MESSAGE_LEAVE,  MESSAGE_LEAVE_ACK, MESSAGE_BROADCAST};
+static const uint8_t types[] = {MESSAGE_JOIN,      MESSAGE_JOIN_REPLY,   MESSAGE_GOSSIP,
+                                MESSAGE_SYNC,      MESSAGE_GOSSIP_REPLY, MESSAGE_PULL,
+                                MESSAGE_RECORDS,   MESSAGE_LEAVE,        MESSAGE_LEAVE_ACK,
+                                MESSAGE_BROADCAST, MESSAGE_TREE};
 
 /* Nodes ignore messages from themselves, so a message goes to a node that has not sent the
  * original. */

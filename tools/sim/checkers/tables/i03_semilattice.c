@@ -9,6 +9,7 @@
  * arrived. Then all must believe the same about live members. */
 #include "base/hash.h"
 #include "base/random.h"
+#include "membership/wire/tree_wire.h"
 #include "membership/wire/wire.h"
 #include "tools/sim/checkers/checker.h"
 #include "tools/sim/engine/sim_memory.h"
@@ -50,12 +51,29 @@ static void deinit(struct watch *watch, void *state) {
     free(own->order);
 }
 
+/* Finds the count and the updates, with which both a GOSSIP and a request of the tree end. Returns
+ * NULL for any other message. */
+static const uint8_t *updates_of(const struct packet_sight *packet) {
+    struct bytes_reader reader = bytes_reader_of(packet->message, packet->bytes);
+    struct message_header header;
+    struct wire_tree tree;
+    if (packet->channel != CHANNEL_GOSSIP || packet->bytes > MESSAGE_BYTES ||
+        !message_header_get(&reader, &header)) {
+        return NULL;
+    }
+    if (header.type == MESSAGE_TREE && wire_tree_get(&reader, &tree) &&
+        wire_tree_is_request(&tree)) {
+        return tree.updates - sizeof(tree.count);
+    }
+    return header.type == MESSAGE_GOSSIP ? reader.at : NULL;
+}
+
 /* Reservoir sampling: each message of the run is equally likely to be kept. */
 static void on_send(struct watch *watch, void *state, const struct packet_sight *packet) {
     struct semilattice *own = state;
     (void)watch;
-    if (packet->channel != CHANNEL_GOSSIP || packet->bytes == 0 || packet->bytes > MESSAGE_BYTES ||
-        packet->message[0] != MESSAGE_GOSSIP) {
+    const uint8_t *updates = packet->bytes > 0 ? updates_of(packet) : NULL;
+    if (updates == NULL) {
         return;
     }
     uint64_t index = own->seen++;
@@ -66,12 +84,12 @@ static void on_send(struct watch *watch, void *state, const struct packet_sight 
         return;
     }
     struct kept_message *kept = &own->messages[index];
-    kept->bytes = (uint16_t)packet->bytes;
-    memcpy(kept->data, packet->message, packet->bytes);
     /* A DEAD counts for less if its sender is DEAD too, which is no law of merging. So all messages
      * get a sender that is not a member. */
-    struct bytes_writer writer = bytes_writer_of(kept->data, kept->bytes);
+    struct bytes_writer writer = bytes_writer_of(kept->data, sizeof(kept->data));
     message_header_put(&writer, &(struct message_header){MESSAGE_GOSSIP, hash64_text("relay"), 1});
+    bytes_put(&writer, updates, (size_t)(packet->message + packet->bytes - updates));
+    kept->bytes = (uint16_t)bytes_written(&writer);
     if (own->count < MESSAGES_MAX) {
         own->count++;
     }
