@@ -66,13 +66,15 @@ static void send_reply(struct node_state *state, const struct gossip_reply *repl
     message_answer(state, incoming, &writer);
 }
 
-/* Merges the `count` updates that incoming_check has validated. */
-static void apply_updates(struct membership *membership, struct incoming_message *incoming,
+/* Merges the `count` updates that incoming_check has validated. Returns whether any of them had a
+ * new record. */
+static bool apply_updates(struct membership *membership, struct incoming_message *incoming,
                           uint32_t count, enum merge_origin origin) {
     struct node_state *state = &membership->state;
     struct gossip_reply reply = {.count = 0};
     struct update update;
     struct record_fields fields;
+    bool has_new_record = false;
     incoming->is_duplicate = incoming->header.type == MESSAGE_GOSSIP;
     for (uint32_t i = 0; i < count; i++) {
         incoming_next(state, incoming, &update, &fields);
@@ -80,6 +82,7 @@ static void apply_updates(struct membership *membership, struct incoming_message
             update.notice.kind == NOTICE_NONE && merge_repeated_slot(state, &update) != NO_SLOT;
         struct merge_result result =
             membership_apply(membership, &update, &fields, origin, incoming);
+        has_new_record |= result.transition.has_new_payload;
         if (origin == MERGE_GOSSIP && result.outcome == MERGE_SAME) {
             gossip_feedback(&membership->gossip, state, result.slot, &update);
         }
@@ -89,6 +92,7 @@ static void apply_updates(struct membership *membership, struct incoming_message
     }
     incoming_trailing(state, incoming);
     send_reply(state, &reply, incoming);
+    return has_new_record;
 }
 
 static void receive_gossip(struct membership *membership, struct incoming_message *incoming) {
@@ -104,14 +108,11 @@ static void receive_tree(struct membership *membership, struct incoming_message 
     if (!tree_receive(&membership->tree, state, incoming, &request)) {
         return;
     }
-    /* A batch from a member with larger datagrams may not fit into this node's. Its whole zone may
-     * then decline, whereas gossip packs the records anew. */
-    incoming->is_on_tree = request.updates_bytes <= tree_capacity(state);
-    apply_updates(membership, incoming, request.count, MERGE_GOSSIP);
+    const bool is_news = apply_updates(membership, incoming, request.count, MERGE_GOSSIP);
     if ((request.flags & TREE_LAGGING) != 0) {
         anti_entropy_lagging(&membership->anti_entropy, state);
     }
-    tree_accept(&membership->tree, state, incoming, &request);
+    tree_accept(&membership->tree, state, incoming, &request, is_news);
 }
 
 /* Anti-entropy. */
@@ -476,7 +477,8 @@ static void note_contact(struct membership *membership, const struct incoming_me
         return;
     }
     membership->seed_locator.first_answer_ns = 0;
-    if (type == MESSAGE_GOSSIP || type == MESSAGE_SYNC || type == MESSAGE_RECORDS) {
+    if (type == MESSAGE_GOSSIP || type == MESSAGE_TREE || type == MESSAGE_SYNC ||
+        type == MESSAGE_RECORDS) {
         join_progress_contacted(&membership->join.progress, &membership->state,
                                 &incoming->source->address);
     }

@@ -2,7 +2,7 @@
 #include "bench/gossip/cases.h"
 #include "base/min_max.h"
 
-enum { BURST_MAX = 1000, STREAM_SECONDS = 3, PPM_PER_PERCENT = 10000 };
+enum { BURST_MAX = 1000, STREAM_SECONDS = 3, PPM_PER_PERCENT = 10000, SLOW_MEMBER_MS = 80 };
 
 static struct sim_hosts one(uint32_t host) {
     return (struct sim_hosts){host, 1, 1};
@@ -116,6 +116,16 @@ static void with_cut_in_zones(struct trial *trial, uint32_t) {
     update_alone(trial, pick(trial));
 }
 
+static void with_isolated_member(struct trial *trial, uint32_t) {
+    const uint32_t host = pick(trial);
+    const struct sim_hosts ends[] = {one(host), zone_of(trial, host)};
+    for (uint32_t way = 0; way < 2; way++) {
+        sim_act(trial->meter.sim,
+                &(struct sim_action){.kind = SIM_CUT, .who = ends[way], .other = ends[1 - way]});
+    }
+    update_alone(trial, pick(trial));
+}
+
 static void with_lossy_senders(struct trial *trial, uint32_t percent) {
     const uint32_t origin = pick(trial);
     for (uint32_t host = 0; host < trial->first_spare; host++) {
@@ -139,6 +149,11 @@ static void in_a_stream(struct trial *trial, uint32_t per_s) {
     }
 }
 
+static void past_a_slow_member(struct trial *trial, uint32_t per_s) {
+    act(trial, SIM_DELAY, one(pick(trial)), SLOW_MEMBER_MS * NS_PER_MS);
+    in_a_stream(trial, per_s);
+}
+
 static void stop_one(struct trial *trial, uint32_t kind) {
     const uint32_t host = pick(trial);
     meter_follow(&trial->meter, host);
@@ -154,9 +169,14 @@ const struct update_case update_cases[] = {
     {.name = "a tenth are joining", .play = during_joins, .amount = 10, .is_unpriced = true},
     {.name = "two zones lose each other", .play = with_cut},
     {.name = "two racks lose each other", .play = with_cut_in_zones},
+    {.name = "a member loses its own zone", .play = with_isolated_member},
     {.name = "a tenth lose 80% of their output", .play = with_lossy_senders, .amount = 10},
     {.name = "all update together", .play = all_together, .is_burst = true},
     {.name = "100 updates a second", .play = in_a_stream, .amount = 100, .is_burst = true},
+    {.name = "the same, and one member is slow",
+     .play = past_a_slow_member,
+     .amount = 100,
+     .is_burst = true},
     {.name = "a leave", .play = stop_one, .amount = SIM_LEAVE},
     {.name = "all updates about a crash",
      .play = stop_one,

@@ -49,7 +49,7 @@ bool wire_tree_get(struct bytes_reader *reader, struct wire_tree *message_out) {
     message_out->id = bytes_get_u64(reader);
     message_out->stamp_us = bytes_get_u32(reader);
     /* A message passes at most one relay. */
-    if (message_out->kind < TREE_SUBMIT || message_out->kind > TREE_STUCK ||
+    if (message_out->kind < TREE_SUBMIT || message_out->kind > TREE_CHECK ||
         (message_out->flags & HAS_PEER) == HAS_PEER) {
         return false;
     }

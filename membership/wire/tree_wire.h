@@ -15,9 +15,9 @@
  *     u16  count, from 1 to MESSAGE_UPDATES_MAX
  *     ...  updates (wire.h), each ALIVE and with a record
  *
- * An answer continues with:
+ * An answer or a CHECK continues with:
  *
- *     u32  microseconds since the request was received
+ *     u32  microseconds since the request was received; 0 in a CHECK
  *
  * The functions are stateless, and any thread may call them. */
 #ifndef MEMBERSHIP_WIRE_TREE_WIRE_H
@@ -27,19 +27,23 @@
 
 enum tree_kind {
     /* Requests. */
-    TREE_SUBMIT = 1, /* deliver the sender's record to all zones; the ID is the record's share */
+    TREE_SUBMIT = 1, /* deliver this record to all zones; the ID is its share */
     TREE_DELIVER,    /* deliver these records to the members of the receiver's zone in the range */
     /* Answers. */
     TREE_BUSY, /* received; another answer will follow */
     TREE_DONE,
     TREE_DECLINED, /* the sender of the request has to find another way */
-    TREE_STUCK     /* only for a SUBMIT: the head keeps trying, but some zone does not answer it */
+    TREE_STUCK,    /* only for a SUBMIT: the head keeps trying, but some zone does not answer it */
+    /* From a root to its head: have the records of the batch with this ID reached all zones? It is
+     * answered like a request. */
+    TREE_CHECK
 };
 
 enum tree_flags {
     TREE_TO_RELAY = 1, /* the receiver is only to pass this message on to the peer */
     TREE_RELAYED = 2,  /* the sender has passed it on for the peer */
-    TREE_LAGGING = 4   /* more records for this zone are waiting for a thin link */
+    TREE_LAGGING = 4,  /* more records for this zone are waiting for a thin link */
+    TREE_WATCH = 8     /* the receiver is a root, and is to check that the head finishes */
 };
 
 /* The name hashes from `first` to `first + span`, which wrap around. */
@@ -62,6 +66,7 @@ struct wire_tree {
 /* The largest body without its updates. */
 enum { WIRE_TREE_BYTES_MAX = 1 + 1 + 8 + 8 + 4 + 8 + 8 + 2 + 2 + 2 };
 
+/* Such a message has updates. */
 static inline bool wire_tree_is_request(const struct wire_tree *message) {
     return message->kind <= TREE_DELIVER;
 }

@@ -1,10 +1,8 @@
 /* tree.c - submits this node's records, and takes on the requests of others (see tree.h).
  * tree_jobs.c carries them out. */
 #include "membership/protocol/dissemination/tree.h"
-#include "membership/state/merge.h"
 #include "membership/state/node_state.h"
 #include "membership/state/record_marks.h"
-#include "membership/wire/wire.h"
 
 void tree_init(struct tree *tree, const struct node_state *state) {
     *tree = (struct tree){.due_ns = TIME_NEVER};
@@ -22,10 +20,15 @@ static bool has_feature(const struct node_state *state, uint32_t slot) {
     return (record_features(member_at(state, slot)->record) & HENGE_FEATURE_UPDATE_TREE) != 0;
 }
 
+/* With a smaller burst, even a single record would wait for the rate limit. */
+static bool can_delegate(const struct node_state *state) {
+    return state->settings.packets_burst > TREE_FANOUT_MAX;
+}
+
 static bool is_supported(const struct node_state *state) {
     const struct table *table = &state->table;
     const struct profile *profile = state->settings.profile;
-    bool is_supported = profile->is_event_driven && profile->is_zone_aware &&
+    bool is_supported = profile->is_event_driven && profile->is_zone_aware && can_delegate(state) &&
                         table->zone_sizes.count <= TREE_ZONES_MAX && has_feature(state, 0);
     for (uint32_t i = 0; i < table->live_count && is_supported; i++) {
         is_supported = has_feature(state, table->live[i]);
@@ -43,24 +46,10 @@ bool tree_originate(struct tree *tree, const struct node_state *state) {
     return true;
 }
 
+/* A LEFT is gossiped with the record. */
 static void submit(struct tree *tree, struct node_state *state) {
-    /* A LEFT is gossiped with the record. */
-    if (member_own(state)->status != HENGE_ALIVE) {
-        tree->has_new_record = false;
-        return;
-    }
-    uint8_t bytes[MESSAGE_BYTES_MAX];
-    struct bytes_writer writer = bytes_writer_of(bytes, sizeof(bytes));
-    const struct update update = merge_update_of(state, 0, true);
-    wire_update_put(&writer, &update);
-    const struct wire_tree request = {.kind = TREE_SUBMIT,
-                                      .id = member_own(state)->record->share,
-                                      .members = (uint16_t)table_size(&state->table),
-                                      .round_trip_ms = tree->round_trip_ms,
-                                      .count = 1,
-                                      .updates = bytes,
-                                      .updates_bytes = bytes_written(&writer)};
-    tree->has_new_record = !tree_jobs_submit(&tree->jobs, state, &request);
+    tree->has_new_record = member_own(state)->status == HENGE_ALIVE &&
+                           !tree_jobs_submit(&tree->jobs, state, 0, NO_TARGET);
     tree->submit_ns = state->now_ns + tree_interval_ns(state);
 }
 
@@ -83,6 +72,8 @@ static bool check_request(struct node_state *state, struct incoming_message *inc
         return false;
     }
     request->updates_bytes -= bytes_left(&incoming->reader);
+    /* Gossip packs the records anew if this node's datagrams are too small for them. */
+    incoming->is_on_tree = can_delegate(state) && request->updates_bytes <= tree_capacity(state);
     return has_only_records(incoming) || incoming_validate(state, incoming, false);
 }
 
@@ -101,8 +92,12 @@ bool tree_receive(struct tree *tree, struct node_state *state, struct incoming_m
         return check_request(state, incoming, request_out);
     }
     incoming_trailing(state, incoming);
-    if (tree_jobs_answered(&tree->jobs, &tree->head, state, &message,
-                           incoming->header.source_name_hash)) {
+    if (message.kind == TREE_CHECK) {
+        const struct tree_requester requester = tree_requester_of(state, incoming, &message);
+        tree_answer(state, &requester, tree_jobs_check(&tree->jobs, &tree->head, message.id));
+        incoming->is_duplicate = true;
+    } else if (tree_jobs_answered(&tree->jobs, &tree->head, state, &message,
+                                  incoming->header.source_name_hash)) {
         tree->due_ns = state->now_ns;
     } else {
         incoming->is_duplicate = true;
@@ -114,8 +109,9 @@ bool tree_receive(struct tree *tree, struct node_state *state, struct incoming_m
 static bool accept_submission(struct tree *tree, struct node_state *state, uint64_t origin,
                               const struct wire_tree *request,
                               const struct tree_requester *requester) {
-    const uint32_t slot = tree_live_slot(state, origin);
-    if (slot == NO_SLOT || member_at(state, slot)->record->share != request->id ||
+    const uint32_t slot = table_find(&state->table, origin);
+    if (slot == NO_SLOT || member_at(state, slot)->status >= HENGE_DEAD ||
+        member_at(state, slot)->record->share != request->id ||
         table_size(&state->table) < request->members ||
         !tree_head_add(&tree->head, state, origin, requester)) {
         return false;
@@ -126,7 +122,7 @@ static bool accept_submission(struct tree *tree, struct node_state *state, uint6
 
 static bool accept_range(struct tree *tree, struct node_state *state,
                          const struct wire_tree *request, const struct tree_requester *requester) {
-    tree->round_trip_ms = request->round_trip_ms;
+    tree->jobs.round_trip_ms = request->round_trip_ms;
     if (tree_jobs_repeated(&tree->jobs, state, requester)) {
         return true;
     }
@@ -143,18 +139,23 @@ static bool accept_range(struct tree *tree, struct node_state *state,
 }
 
 void tree_accept(struct tree *tree, struct node_state *state,
-                 const struct incoming_message *incoming, const struct wire_tree *request) {
+                 const struct incoming_message *incoming, const struct wire_tree *request,
+                 bool is_news) {
     const struct tree_requester requester = tree_requester_of(state, incoming, request);
     if (tree_has_finished(&tree->jobs.finished, requester.key)) {
         tree_answer(state, &requester, TREE_DONE);
         return;
     }
-    const uint64_t sender = incoming->header.source_name_hash;
-    const bool is_able =
-        node_state_is_active(state) && request->updates_bytes <= tree_capacity(state);
+    const uint64_t origin = incoming->checked[0].name_hash;
+    const bool is_able = node_state_is_active(state) && incoming->is_on_tree;
+    /* A root that had all of the records does not watch, so takeovers come to an end. */
+    if (is_able && is_news && (request->flags & TREE_WATCH) != 0 &&
+        tree_jobs_watch(&tree->jobs, state, incoming, request)) {
+        tree->due_ns = state->now_ns;
+    }
     const bool is_accepted =
         is_able &&
-        (request->kind == TREE_SUBMIT ? accept_submission(tree, state, sender, request, &requester)
+        (request->kind == TREE_SUBMIT ? accept_submission(tree, state, origin, request, &requester)
                                       : accept_range(tree, state, request, &requester));
     if (!is_accepted) {
         tree_answer(state, &requester, TREE_DECLINED);

@@ -19,7 +19,11 @@
  *     the head      by the next members in name hash order, and then by the origin itself
  *     a root        by other members of its zone, also through relays
  *     a delegate    by its requester, which divides the range itself
- *     a leaf        cannot be, so the request also goes through relays
+ *     a leaf        cannot be, so the request also goes through relays, in any zone
+ *
+ * The origin may crash together with its head, when only some zones have the record. So a root
+ * *watches* the head: it checks that all zones have the batch, and if the head does not answer,
+ * submits the records to the head of its own zone, as if it were their origin.
  *
  * A member declines if it knows fewer members than its requester does, or if it has failed to reach
  * some and its own link seems to be at fault. A head cannot tell that, so one that gets no answer
@@ -37,9 +41,8 @@ struct tree {
     struct tree_jobs jobs;
     struct tree_head head;
     uint64_t due_ns;
-    uint64_t submit_ns;     /* the earliest time for this node's next submission */
-    uint16_t round_trip_ms; /* from the latest DELIVER */
-    bool has_new_record;    /* which has yet to be submitted */
+    uint64_t submit_ns;  /* the earliest time for this node's next submission */
+    bool has_new_record; /* which has yet to be submitted */
 };
 
 void tree_init(struct tree *tree, const struct node_state *state);
@@ -48,11 +51,12 @@ void tree_deinit(struct tree *tree, struct node_state *state);
 /* This node has a new record. Returns false if that has to be gossiped instead. */
 bool tree_originate(struct tree *tree, const struct node_state *state);
 /* Handles a TREE message. Returns true for a valid request to this node. The caller then has to
- * merge its updates, and call tree_accept. */
+ * merge its updates, and tell tree_accept whether any record was new. */
 bool tree_receive(struct tree *tree, struct node_state *state, struct incoming_message *incoming,
                   struct wire_tree *request_out);
 void tree_accept(struct tree *tree, struct node_state *state,
-                 const struct incoming_message *incoming, const struct wire_tree *request);
+                 const struct incoming_message *incoming, const struct wire_tree *request,
+                 bool is_news);
 /* Answers may be waiting in a receive backlog, so requests are then repeated more slowly. */
 void tree_step(struct tree *tree, struct node_state *state, bool has_backlog);
 

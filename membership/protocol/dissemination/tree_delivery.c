@@ -9,6 +9,7 @@ enum {
     PATIENCE_REPEATS = 2,
     BACKLOG_FACTOR = 4,
     RELAYED_COPIES = 8,
+    WATCH_COPIES = 5, /* unanswered ones, after which a root gives up on its head */
     STUCK_COPIES = 3, /* relayed ones, after which a head reports that it is stuck */
     /* An origin tries this many heads before it becomes one. The first has had a round trip to
      * answer, so the record is late already, and the others get only a few copies. */
@@ -96,7 +97,7 @@ static uint64_t patience_ns(struct tree_scope scope) {
         return max_of(full_ns, send_window_patience_ns(&lane_of(scope)->window, limits_of(scope),
                                                        packet_bytes(scope.job)));
     }
-    return measured_ns == 0
+    return measured_ns == 0 || scope.job->kind == JOB_WATCH
                ? full_ns
                : min_of(full_ns, 2 * measured_ns + PATIENCE_REPEATS * interval_ns(scope));
 }
@@ -111,7 +112,8 @@ static bool is_overdue(struct tree_scope scope, const struct tree_delivery *deli
  * then backs off exponentially unless its window allows haste. */
 static uint64_t wait_ns(struct tree_scope scope, const struct tree_delivery *delivery) {
     if (!crosses_zones(scope)) {
-        return interval_ns(scope);
+        const bool may_cross = scope.job->kind == JOB_WATCH && delivery->copies == 1;
+        return interval_ns(scope) + (may_cross ? patience_ns(scope) : 0);
     }
     const uint64_t full_ns =
         max_of(patience_ns(scope) + interval_ns(scope), delivery->silent_ns / 2);
@@ -144,7 +146,14 @@ static bool is_alive(const struct node_state *state, uint64_t name_hash) {
     return slot != NO_SLOT && member_at(state, slot)->status == HENGE_ALIVE;
 }
 
-/* Each of the next four functions replaces a target that is of no use (tree.h), and returns false
+/* Returns whether the origin is this node or is live, and still has the submitted record. */
+static bool is_current(struct tree_scope scope) {
+    const uint32_t slot = table_find(&scope.state->table, scope.job->peer);
+    return slot != NO_SLOT && member_at(scope.state, slot)->status < HENGE_DEAD &&
+           member_at(scope.state, slot)->record->share == scope.job->request.id;
+}
+
+/* Each of the next five functions replaces a target that is of no use (tree.h), and returns false
  * if that ends the delivery. */
 
 static bool steer_submission(struct tree_scope scope, struct tree_delivery *delivery,
@@ -154,8 +163,7 @@ static bool steer_submission(struct tree_scope scope, struct tree_delivery *deli
     if (delivery->target != state->name_hash &&
         (has_failed || !is_alive(state, delivery->target))) {
         /* A head declines a record if it has a newer one, which has its own submission. */
-        if (delivery->progress == DELIVERY_DECLINED &&
-            member_own(state)->record->share != scope.job->request.id) {
+        if (delivery->progress == DELIVERY_DECLINED && !is_current(scope)) {
             return false;
         }
         delivery->target = ++delivery->refusals < HEADS_MAX
@@ -166,8 +174,9 @@ static bool steer_submission(struct tree_scope scope, struct tree_delivery *deli
     if (delivery->target != state->name_hash) {
         return true;
     }
-    (void)tree_head_add(scope.head, state, state->name_hash,
-                        &(struct tree_requester){.key = member_own(state)->record->share});
+    /* The head sends whichever record is in the table by now, so the key must never repeat. */
+    (void)tree_head_add(scope.head, state, scope.job->peer,
+                        &(struct tree_requester){.key = random_u64(&state->random)});
     return false;
 }
 
@@ -199,6 +208,14 @@ static bool steer_delegate(struct tree_scope scope, const struct tree_delivery *
     return false;
 }
 
+/* tree_jobs.c takes over from a head that has missed. */
+static bool steer_watch(struct tree_scope scope, const struct tree_delivery *delivery) {
+    scope.job->has_missed = delivery->progress == DELIVERY_DECLINED ||
+                            delivery->copies == WATCH_COPIES ||
+                            tree_live_slot(scope.state, delivery->target) == NO_SLOT;
+    return !scope.job->has_missed;
+}
+
 static bool steer(struct tree_scope scope, struct tree_delivery *delivery) {
     const bool has_failed = delivery->progress == DELIVERY_DECLINED || is_overdue(scope, delivery);
     if (delivery->relayed_copies == RELAYED_COPIES) {
@@ -207,6 +224,9 @@ static bool steer(struct tree_scope scope, struct tree_delivery *delivery) {
     }
     if (scope.job->kind == JOB_SUBMISSION) {
         return steer_submission(scope, delivery, has_failed);
+    }
+    if (scope.job->kind == JOB_WATCH) {
+        return steer_watch(scope, delivery);
     }
     if (scope.job->kind == JOB_BATCH) {
         return steer_batch(scope, delivery, has_failed);
@@ -246,12 +266,22 @@ static bool send_copy(struct tree_scope scope, struct tree_delivery *delivery, u
     return true;
 }
 
+/* A detour (tree_targets.h) crosses a link twice, no window limits it, and its target has probably
+ * crashed. So a node makes only one per period, unless their answers arrive promptly. */
 static uint64_t next_relay(struct tree_scope scope, struct tree_delivery *delivery) {
-    const uint64_t proven = scope.sender->proven_relay;
-    const bool is_untried = proven != delivery->tried_relay;
+    struct tree_sender *sender = scope.sender;
+    const uint64_t now_ns = scope.state->now_ns, proven = sender->proven_relay;
+    const struct relay_choice choice = {
+        .proven = proven != delivery->tried_relay ? proven : NO_TARGET,
+        .turn = delivery->relayed_copies++,
+        .may_detour = sender->detours > 0 || sender->detour_ns <= now_ns};
     delivery->tried_relay = proven;
-    return tree_pick_relay(scope.state, delivery->target, is_untried ? proven : NO_TARGET,
-                           delivery->relayed_copies++);
+    const uint64_t relay = tree_pick_relay(scope.state, delivery->target, choice);
+    if (tree_is_detour(scope.state, delivery->target, relay)) {
+        sender->detours -= sender->detours > 0;
+        sender->detour_ns = now_ns + scope.state->settings.probe_period_ns;
+    }
+    return relay;
 }
 
 /* Returns false if nothing could be sent. */
@@ -263,26 +293,28 @@ static bool send_copies(struct tree_scope scope, struct tree_delivery *delivery)
     /* Further direct copies to the same member would add nothing to the bound. */
     const bool has_space = scope.job->kind == JOB_BATCH
                                ? haste_ns(scope) == 0
-                               : delivery->copies < gossip_copies(table_size(&state->table), 1);
+                               : scope.job->kind != JOB_WATCH &&
+                                     delivery->copies < gossip_copies(table_size(&state->table), 1);
     if ((has_space || !is_relayed) && !send_copy(scope, delivery, NO_TARGET) && !is_relayed) {
         return false;
     }
     if (delivery->copies++ == 0) {
         delivery->first_stamp_us = tree_stamp_us(state);
-    } else if (scope.job->kind == JOB_BATCH) {
+    } else if (scope.job->kind == JOB_BATCH && delivery->copies > 2) {
+        /* One loss may be chance, and a queue shows in the round trips before it overflows. */
         send_window_timed_out(&lane_of(scope)->window);
     }
     return true;
 }
 
-/* Repeats leave half of the tokens to first copies, which the dead would otherwise hold up. Those
- * of a batch need not: its window limits them, and new batches would leave them no token. */
+/* A delegate's repeats leave half of the tokens to all other copies, which the dead would otherwise
+ * hold up. */
 static uint64_t tokens_ready_ns(struct tree_scope scope, const struct tree_delivery *delivery) {
     const struct token_bucket *packets = &scope.sender->packets;
     const uint64_t half_ns = packets->full_ns - min_of(packets->full_ns, packets->burst_ns / 2);
     const uint64_t any_ns =
         token_bucket_has(packets, scope.state->now_ns) ? 0 : token_bucket_ready(packets);
-    const bool yields = delivery->copies > 0 && scope.job->kind != JOB_BATCH;
+    const bool yields = delivery->copies > 0 && scope.job->kind == JOB_RANGE;
     return time_later(any_ns, yields ? half_ns : 0);
 }
 
@@ -318,8 +350,8 @@ bool tree_delivery_step(struct tree_scope scope, struct tree_delivery *delivery)
 
 /* Answers. */
 
-static void measure(struct tree_scope scope, const struct tree_delivery *delivery,
-                    const struct wire_tree *answer) {
+static uint64_t measure(struct tree_scope scope, const struct tree_delivery *delivery,
+                        const struct wire_tree *answer) {
     const uint32_t elapsed_us = tree_stamp_us(scope.state) - answer->stamp_us;
     const uint64_t sample_ns = (elapsed_us - min_of(answer->held_us, elapsed_us)) * NS_PER_US;
     tree_job_note_round_trip(scope.job, sample_ns);
@@ -329,6 +361,7 @@ static void measure(struct tree_scope scope, const struct tree_delivery *deliver
                                              lane->is_behind};
         send_window_answered(&lane->window, limits_of(scope), sample, scope.state->now_ns);
     }
+    return sample_ns;
 }
 
 bool tree_delivery_answered(struct tree_scope scope, struct tree_delivery *delivery,
@@ -340,7 +373,11 @@ bool tree_delivery_answered(struct tree_scope scope, struct tree_delivery *deliv
         return false;
     }
     struct tree_job *job = scope.job;
-    measure(scope, delivery, answer);
+    const uint64_t sample_ns = measure(scope, delivery, answer);
+    if (is_relayed && tree_is_detour(scope.state, member, sender) &&
+        sample_ns <= scope.state->settings.probe_period_ns / HOPS_PER_PERIOD) {
+        scope.sender->detours = RELAYED_COPIES;
+    }
     scope.sender->proven_relay = is_relayed ? sender : scope.sender->proven_relay;
     job->prompt += !delivery->was_answered && answer->stamp_us == delivery->first_stamp_us;
     /* If a second head is stuck too, the zone is unreachable, and more heads would only hinder. */

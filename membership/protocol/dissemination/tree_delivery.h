@@ -1,9 +1,10 @@
 /* tree_delivery.h - sends one request of the tree (tree.h) until it is answered, or its target is
  * bypassed.
  *
- * A *job* is a set of records that this node has to pass on: its own to a head, a batch to a zone,
- * or those of a DELIVER to the pieces of its range. It has one *delivery* for each member that it
- * waits for, and ends with the last of them (tree_jobs.h). */
+ * A *job* is a set of records that this node has to pass on: one to a head, a batch to a zone, or
+ * those of a DELIVER to the pieces of its range. A root also has a job to *watch* its head. A job
+ * has one *delivery* for each member that it waits for, and ends with the last of them
+ * (tree_jobs.h). */
 #ifndef MEMBERSHIP_PROTOCOL_DISSEMINATION_TREE_DELIVERY_H
 #define MEMBERSHIP_PROTOCOL_DISSEMINATION_TREE_DELIVERY_H
 
@@ -12,7 +13,7 @@
 #include "membership/protocol/dissemination/tree_targets.h"
 #include "membership/rules/token_bucket.h"
 
-enum tree_job_kind { JOB_SUBMISSION, JOB_BATCH, JOB_RANGE };
+enum tree_job_kind { JOB_SUBMISSION, JOB_BATCH, JOB_RANGE, JOB_WATCH };
 
 struct tree_job {
     struct list_link link; /* in tree_jobs.active */
@@ -20,15 +21,16 @@ struct tree_job {
     enum tree_job_kind kind;
     struct wire_tree request; /* its updates are in `updates` */
     uint64_t started_ns;
+    uint64_t peer; /* JOB_SUBMISSION: the record's member. JOB_WATCH: the head */
     /* JOB_BATCH */
-    uint64_t batch;
+    uint64_t batch, since; /* as in struct tree_batch */
     uint32_t lane;
     /* JOB_RANGE */
     struct tree_requester requester;
     uint64_t busy_ns;       /* when to answer BUSY, or TIME_NEVER */
     uint32_t asked, prompt; /* deliveries: all, and those whose first copy was answered */
     bool has_missed;        /* a member has never answered */
-    uint8_t updates[];
+    uint8_t updates[];      /* for JOB_WATCH, the name hashes of their members */
 };
 
 enum delivery_progress { DELIVERY_UNANSWERED, DELIVERY_BUSY, DELIVERY_DECLINED };
@@ -53,6 +55,8 @@ struct tree_delivery {
 struct tree_sender {
     struct token_bucket packets;
     uint64_t proven_relay; /* the last one through which an answer arrived */
+    uint64_t detour_ns;    /* when the next detour is allowed in any case */
+    uint32_t detours;      /* how many more a prompt answer has earned */
     bool has_backlog;
 };
 

@@ -2,7 +2,6 @@
 #include "membership/protocol/dissemination/tree_head.h"
 #include "base/hash.h"
 #include "base/min_max.h"
-#include "membership/state/merge.h"
 #include "membership/state/node_state.h"
 #include "membership/wire/wire.h"
 
@@ -104,13 +103,17 @@ bool tree_head_add(struct tree_head *head, struct node_state *state, uint64_t na
                            sizeof(*head->entries), HENGE_MEMORY_MEMBER)) {
         return false;
     }
+    uint64_t since = head->batches;
     if (index < head->count) {
+        since = head->entries[index].unsent != 0 ? head->entries[index].since : since;
         /* The member now waits for its newer record instead. */
         tree_answer(state, &head->entries[index].requester, TREE_DONE);
     }
     head->count = max_of(head->count, index + 1);
-    head->entries[index] = (struct tree_entry){
-        .requester = *requester, .name_hash = name_hash, .unsent = lanes_with_members(head, state)};
+    head->entries[index] = (struct tree_entry){.requester = *requester,
+                                               .name_hash = name_hash,
+                                               .since = since,
+                                               .unsent = lanes_with_members(head, state)};
     head->waiting |= head->entries[index].unsent;
     tree_answer(state, requester, TREE_BUSY);
     return true;
@@ -123,6 +126,15 @@ void tree_head_stuck(struct tree_head *head, const struct node_state *state) {
             tree_answer(state, &head->entries[i].requester, TREE_STUCK);
         }
     }
+}
+
+bool tree_head_has_unsent(const struct tree_head *head, uint64_t batch) {
+    for (uint32_t i = 0; i < head->count; i++) {
+        if (head->entries[i].unsent != 0 && head->entries[i].since < batch) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void tree_head_finish(struct tree_head *head, struct node_state *state,
@@ -144,20 +156,6 @@ void tree_head_finish(struct tree_head *head, struct node_state *state,
 
 /* Batches. */
 
-/* Returns false if there is nothing to send for the entry any more. A suspicion is left to gossip,
- * and ranks above the ALIVE that is sent in its place. */
-static bool update_of(const struct node_state *state, const struct tree_entry *entry,
-                      struct update *update_out) {
-    const uint32_t slot = table_find(&state->table, entry->name_hash);
-    if (slot == NO_SLOT || member_at(state, slot)->status >= HENGE_DEAD) {
-        return false;
-    }
-    *update_out = merge_update_of(state, slot, true);
-    update_out->liveness.status = HENGE_ALIVE;
-    update_out->reporters_count = 0;
-    return wire_update_bytes(update_out) <= tree_capacity(state);
-}
-
 /* Takes the lane's entries in turn. Returns true if some did not fit. */
 static bool fill(struct tree_head *head, const struct node_state *state, struct tree_batch *batch) {
     struct tree_lane *lane = &head->lanes[batch->lane];
@@ -170,7 +168,8 @@ static bool fill(struct tree_head *head, const struct node_state *state, struct 
         lane->cursor %= head->count;
         struct tree_entry *entry = &head->entries[lane->cursor];
         struct update update;
-        if ((entry->unsent & bit) != 0 && has_members && update_of(state, entry, &update)) {
+        if ((entry->unsent & bit) != 0 && has_members &&
+            tree_update_of(state, table_find(&state->table, entry->name_hash), &update)) {
             const size_t bytes = request->updates_bytes + wire_update_bytes(&update);
             const bool is_alone = request->count == 0 && lane->window.unanswered_bytes == 0;
             if (!is_alone && (bytes + TREE_OVERHEAD_BYTES > space || bytes > tree_capacity(state) ||
@@ -181,6 +180,7 @@ static bool fill(struct tree_head *head, const struct node_state *state, struct 
             request->updates_bytes = bytes;
             request->count++;
             entry->batch = batch->number;
+            batch->since = min_of(batch->since, entry->since);
         }
         entry->unsent &= ~bit;
     }
@@ -192,7 +192,7 @@ static bool pack(struct tree_head *head, struct node_state *state, uint32_t inde
                  struct tree_batch *batch) {
     struct tree_lane *lane = &head->lanes[index];
     const bool is_own = is_own_zone(lane, state);
-    batch->number = head->batches + 1;
+    batch->since = batch->number = head->batches + 1;
     batch->lane = index;
     batch->request =
         (struct wire_tree){.kind = TREE_DELIVER,
@@ -202,10 +202,16 @@ static bool pack(struct tree_head *head, struct node_state *state, uint32_t inde
     if (batch->request.count == 0) {
         return false;
     }
-    batch->request.id = hash64_pair(state->name_hash, random_u64(&state->random));
+    if (head->batches == 0) {
+        head->id_base = hash64_pair(state->name_hash, random_u64(&state->random));
+    }
+    batch->request.id = head->id_base + batch->number;
     const bool is_lagging =
         lane->is_behind || send_window_has_queue(&lane->window, tree_lane_limits(lane, state));
-    batch->request.flags = !is_own && is_lagging ? TREE_LAGGING : 0;
+    const bool is_watched =
+        send_window_has_slack(&lane->window, tree_lane_limits(lane, state), state->now_ns);
+    batch->request.flags =
+        (!is_own && is_lagging ? TREE_LAGGING : 0) | (is_watched ? TREE_WATCH : 0);
     head->batches++;
     lane->next_ns = state->now_ns + TREE_BATCH_REPEATS * tree_interval_ns(state);
     return true;

@@ -24,6 +24,7 @@ struct tree_entry {
     uint64_t name_hash;
     uint64_t unsent; /* a bit for each lane */
     uint64_t batch;  /* the number of the last one that had it */
+    uint64_t since;  /* no batch up to this one had it, or a record that it has replaced */
     bool is_stuck;
 };
 
@@ -35,10 +36,12 @@ struct tree_head {
     uint32_t turn;    /* the lane that is tried first, so that all share a shortage of tokens */
     uint64_t waiting; /* a bit for each lane that may have unsent entries */
     uint64_t batches; /* so far */
+    uint64_t id_base; /* random; a batch's ID is this plus its number */
 };
 
 struct tree_batch {
     uint64_t number;
+    uint64_t since; /* the lowest of its entries */
     uint32_t lane;
     struct wire_tree request; /* without a range; its updates are in `bytes` */
     uint8_t bytes[MESSAGE_BYTES_MAX];
@@ -54,6 +57,8 @@ bool tree_head_next_batch(struct tree_head *head, struct node_state *state,
                           struct tree_batch *batch_out, uint64_t *due_ns);
 /* A batch has gone unanswered for so long that the fault may be this node's. */
 void tree_head_stuck(struct tree_head *head, const struct node_state *state);
+/* Returns whether a record that may have been in this batch has yet to be sent to some zone. */
+bool tree_head_has_unsent(const struct tree_head *head, uint64_t batch);
 /* The batches before this one have ended, so their entries are answered. */
 void tree_head_finish(struct tree_head *head, struct node_state *state,
                       struct tree_finished *finished, uint64_t oldest_batch);

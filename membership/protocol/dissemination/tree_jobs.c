@@ -1,6 +1,7 @@
 /* tree_jobs.c - see tree_jobs.h. */
 #include "membership/protocol/dissemination/tree_jobs.h"
 #include "membership/state/node_state.h"
+#include "membership/wire/wire.h"
 
 /* A delegate answers BUSY after this fraction of a repeat interval. */
 enum { HOLD_DIVISOR = 4 };
@@ -52,12 +53,58 @@ void tree_jobs_deinit(struct tree_jobs *jobs, struct node_state *state) {
     }
 }
 
-bool tree_jobs_submit(struct tree_jobs *jobs, struct node_state *state,
-                      const struct wire_tree *request) {
-    struct tree_job *job = job_create(jobs, state, JOB_SUBMISSION, request);
-    return job != NULL &&
-           tree_delivery_add(state, job, (struct tree_piece){.members = request->members},
-                             tree_pick_head(state, NO_TARGET));
+bool tree_jobs_submit(struct tree_jobs *jobs, struct node_state *state, uint32_t slot,
+                      uint64_t failed) {
+    struct update update;
+    if (!tree_update_of(state, slot, &update)) {
+        return true; /* there is nothing to send */
+    }
+    uint8_t bytes[MESSAGE_BYTES_MAX];
+    struct bytes_writer writer = bytes_writer_of(bytes, sizeof(bytes));
+    wire_update_put(&writer, &update);
+    const struct wire_tree request = {.kind = TREE_SUBMIT,
+                                      .id = member_at(state, slot)->record->share,
+                                      .members = (uint16_t)table_size(&state->table),
+                                      .round_trip_ms = jobs->round_trip_ms,
+                                      .count = 1,
+                                      .updates = bytes,
+                                      .updates_bytes = bytes_written(&writer)};
+    struct tree_job *job = job_create(jobs, state, JOB_SUBMISSION, &request);
+    if (job == NULL) {
+        return false;
+    }
+    job->peer = update.name_hash;
+    const uint64_t head = tree_pick_head(state, NO_TARGET);
+    return tree_delivery_add(state, job, (struct tree_piece){.members = request.members},
+                             head == failed ? tree_pick_head(state, head) : head);
+}
+
+bool tree_jobs_watch(struct tree_jobs *jobs, struct node_state *state,
+                     const struct incoming_message *incoming, const struct wire_tree *request) {
+    uint64_t names[MESSAGE_UPDATES_MAX];
+    for (uint32_t i = 0; i < incoming->noted; i++) {
+        names[i] = incoming->checked[i].name_hash;
+    }
+    const struct wire_tree check = {.kind = TREE_CHECK,
+                                    .id = request->id,
+                                    .round_trip_ms = request->round_trip_ms,
+                                    .updates = (const uint8_t *)names,
+                                    .updates_bytes = incoming->noted * sizeof(*names)};
+    const bool is_relayed = (request->flags & TREE_RELAYED) != 0;
+    const uint64_t sender = incoming->header.source_name_hash;
+    struct tree_job *job = job_create(jobs, state, JOB_WATCH, &check);
+    if (job == NULL) {
+        return false;
+    }
+    job->peer = is_relayed ? request->peer : sender;
+    jobs->sender.proven_relay = is_relayed ? sender : jobs->sender.proven_relay;
+    if (!tree_delivery_add(state, job, (struct tree_piece){}, job->peer)) {
+        return false;
+    }
+    /* Usually the head has finished by then, and one CHECK is enough. */
+    tree_delivery_of(job->deliveries.next)->due_ns +=
+        TREE_BATCH_REPEATS * tree_interval_ns(state) + request->round_trip_ms * NS_PER_MS;
+    return true;
 }
 
 bool tree_jobs_delegate(struct tree_jobs *jobs, struct node_state *state,
@@ -67,6 +114,7 @@ bool tree_jobs_delegate(struct tree_jobs *jobs, struct node_state *state,
     if (job == NULL) {
         return false;
     }
+    job->request.flags &= (uint8_t)~TREE_WATCH;
     job->requester = *requester;
     job->busy_ns = state->now_ns + tree_interval_ns(state) / HOLD_DIVISOR;
     tree_delivery_add_pieces(state, job, split);
@@ -82,6 +130,7 @@ static struct tree_job *start_batch(struct tree_jobs *jobs, struct tree_scope sc
         const uint64_t root = tree_pick_root(scope.state, zone, NO_TARGET);
         const struct tree_piece whole = {{root, UINT64_MAX}, batch->request.members};
         job->batch = batch->number;
+        job->since = batch->since;
         job->lane = batch->lane;
         tree_job_note_round_trip(job, scope.head->lanes[batch->lane].window.round_trip_ns);
         (void)tree_delivery_add(scope.state, job, whole, root);
@@ -91,10 +140,24 @@ static struct tree_job *start_batch(struct tree_jobs *jobs, struct tree_scope sc
 
 /* Jobs. */
 
+/* The head has failed, perhaps before it has reached all zones. Its records go through this zone's
+ * head, so that its windows apply. */
+static void take_over(struct tree_jobs *jobs, struct node_state *state,
+                      const struct tree_job *job) {
+    for (size_t at = 0; at < job->request.updates_bytes; at += sizeof(uint64_t)) {
+        uint64_t name_hash;
+        memcpy(&name_hash, &job->updates[at], sizeof(name_hash));
+        (void)tree_jobs_submit(jobs, state, table_find(&state->table, name_hash), job->peer);
+    }
+}
+
 /* A silent member has probably failed. But if most others needed repeats too, the fault may be this
  * node's, so its requester had better try. */
 static void job_end(struct tree_jobs *jobs, struct tree_scope scope) {
     struct tree_job *job = scope.job;
+    if (job->kind == JOB_WATCH && job->has_missed) {
+        take_over(jobs, scope.state, job);
+    }
     while (!list_is_empty(&job->deliveries)) {
         job->has_missed = true;
         tree_delivery_end(scope, tree_delivery_of(job->deliveries.next));
@@ -133,8 +196,9 @@ static uint64_t job_step(struct tree_jobs *jobs, struct tree_scope scope) {
         }
     }
     if (list_is_empty(&job->deliveries) || now_ns >= expires_ns) {
+        const bool takes_over = job->kind == JOB_WATCH && job->has_missed;
         job_end(jobs, scope);
-        return TIME_NEVER;
+        return takes_over ? now_ns : TIME_NEVER;
     }
     if (job->busy_ns <= now_ns) {
         tree_answer(scope.state, &job->requester, TREE_BUSY);
@@ -192,6 +256,26 @@ bool tree_jobs_repeated(struct tree_jobs *jobs, const struct node_state *state,
         }
     }
     return false;
+}
+
+/* A root that has taken on the batch finishes it without the head. */
+static bool has_root(const struct tree_job *job) {
+    return list_is_empty(&job->deliveries) || tree_delivery_of(job->deliveries.next)->was_answered;
+}
+
+enum tree_kind tree_jobs_check(const struct tree_jobs *jobs, const struct tree_head *head,
+                               uint64_t id) {
+    const uint64_t batch = id - head->id_base;
+    if (batch == 0 || batch > head->batches) {
+        return TREE_DECLINED; /* it was sent by an earlier process */
+    }
+    bool is_pending = tree_head_has_unsent(head, batch);
+    for (const struct list_link *link = jobs->active.next; link != &jobs->active;
+         link = link->next) {
+        const struct tree_job *job = job_of(link);
+        is_pending |= job->kind == JOB_BATCH && job->since < batch && !has_root(job);
+    }
+    return is_pending ? TREE_BUSY : TREE_DONE;
 }
 
 /* Returns NULL if no delivery waits for this key. */

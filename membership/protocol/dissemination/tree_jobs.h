@@ -10,21 +10,27 @@ struct tree_jobs {
     struct tree_sender sender;
     struct tree_finished finished;
     uint32_t count;
+    uint16_t round_trip_ms; /* from the latest DELIVER */
 };
 
 void tree_jobs_init(struct tree_jobs *jobs, const struct node_state *state);
 void tree_jobs_deinit(struct tree_jobs *jobs, struct node_state *state);
 
-/* These two start a job, which the next step sends. They return false if there are too many, or if
- * out of memory. */
-bool tree_jobs_submit(struct tree_jobs *jobs, struct node_state *state,
-                      const struct wire_tree *request);
+/* These three start a job, which a later step sends. They return false if there are too many, or if
+ * out of memory. A submission has the record in `slot`, and skips the head `failed`. */
+bool tree_jobs_submit(struct tree_jobs *jobs, struct node_state *state, uint32_t slot,
+                      uint64_t failed);
+bool tree_jobs_watch(struct tree_jobs *jobs, struct node_state *state,
+                     const struct incoming_message *incoming, const struct wire_tree *request);
 bool tree_jobs_delegate(struct tree_jobs *jobs, struct node_state *state,
                         const struct wire_tree *request, const struct tree_requester *requester,
                         const struct tree_split *split);
 /* If this request already has a job, answers BUSY and returns true. */
 bool tree_jobs_repeated(struct tree_jobs *jobs, const struct node_state *state,
                         const struct tree_requester *requester);
+/* The answer to a CHECK with this ID. */
+enum tree_kind tree_jobs_check(const struct tree_jobs *jobs, const struct tree_head *head,
+                               uint64_t id);
 /* Handles an answer. Returns true if it calls for a step. */
 bool tree_jobs_answered(struct tree_jobs *jobs, struct tree_head *head, struct node_state *state,
                         const struct wire_tree *answer, uint64_t sender);

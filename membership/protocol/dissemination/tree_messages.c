@@ -3,7 +3,9 @@
 #include "base/min_max.h"
 #include "membership/protocol/dissemination/tree_targets.h"
 #include "membership/state/dissemination_bound.h"
+#include "membership/state/merge.h"
 #include "membership/state/node_state.h"
+#include "membership/wire/wire.h"
 
 uint64_t tree_interval_ns(const struct node_state *state) {
     return tree_repeat_ns(state->settings.probe_period_ns / HOPS_PER_PERIOD);
@@ -75,9 +77,21 @@ bool tree_has_finished(const struct tree_finished *finished, uint64_t key) {
     return false;
 }
 
+/* A suspicion is left to gossip, and ranks above the ALIVE that is sent in its place. */
+bool tree_update_of(const struct node_state *state, uint32_t slot, struct update *update_out) {
+    if (slot == NO_SLOT || member_at(state, slot)->status >= HENGE_DEAD) {
+        return false;
+    }
+    *update_out = merge_update_of(state, slot, true);
+    update_out->liveness.status = HENGE_ALIVE;
+    update_out->reporters_count = 0;
+    return wire_update_bytes(update_out) <= tree_capacity(state);
+}
+
 bool tree_request(struct node_state *state, struct wire_tree request, uint64_t target,
                   uint64_t relay) {
-    request.flags = (request.flags & TREE_LAGGING) | (relay != NO_TARGET ? TREE_TO_RELAY : 0);
+    request.flags =
+        (request.flags & (TREE_LAGGING | TREE_WATCH)) | (relay != NO_TARGET ? TREE_TO_RELAY : 0);
     request.peer = target;
     request.stamp_us = tree_stamp_us(state);
     if (!send_to_member(state, &request, relay != NO_TARGET ? relay : target)) {

@@ -36,6 +36,9 @@ void tree_finish(struct tree_finished *finished, const struct node_state *state,
                  const struct tree_requester *requester);
 bool tree_has_finished(const struct tree_finished *finished, uint64_t key);
 
+/* The update that carries the record in this slot, which may be NO_SLOT. Returns false if there is
+ * nothing that the tree could send. */
+bool tree_update_of(const struct node_state *state, uint32_t slot, struct update *update_out);
 /* Sends a request to a live member, through `relay` unless that is NO_TARGET. Returns false if it
  * could not be sent. */
 bool tree_request(struct node_state *state, struct wire_tree request, uint64_t target,

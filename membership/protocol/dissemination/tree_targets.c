@@ -139,11 +139,10 @@ static bool can_relay(const struct node_state *state, uint32_t slot, uint32_t ta
     if (slot == NO_SLOT || slot == target || !is_alive(state, slot)) {
         return false;
     }
-    const bool shares_zone = zone_at(state, slot) == zone_at(state, target);
-    return table_is_near(&state->table, target) ? shares_zone : !shares_zone;
+    return table_is_near(&state->table, target) || zone_at(state, slot) != zone_at(state, target);
 }
 
-static uint32_t relay_in_third_zone(struct node_state *state, uint32_t target) {
+static uint32_t relay_in_other_zone(struct node_state *state, uint32_t target) {
     for (uint32_t draws = 0; draws < FAR_RELAY_DRAWS; draws++) {
         uint32_t slot;
         if (table_pick_far(&state->table, &state->random, &slot, 1) == 1 &&
@@ -166,19 +165,26 @@ static uint32_t relay_in_own_zone(struct node_state *state, uint32_t target, uin
     return NO_SLOT;
 }
 
-uint64_t tree_pick_relay(struct node_state *state, uint64_t target, uint64_t proven,
-                         uint32_t turn) {
+bool tree_is_detour(const struct node_state *state, uint64_t target, uint64_t relay) {
+    const uint32_t to = tree_live_slot(state, target), via = tree_live_slot(state, relay);
+    return to != NO_SLOT && via != NO_SLOT && table_is_near(&state->table, to) &&
+           !table_is_near(&state->table, via);
+}
+
+uint64_t tree_pick_relay(struct node_state *state, uint64_t target, struct relay_choice choice) {
     const uint32_t to = tree_live_slot(state, target);
     if (to == NO_SLOT) {
         return NO_TARGET;
     }
-    if (can_relay(state, tree_live_slot(state, proven), to)) {
-        return proven;
+    if (can_relay(state, tree_live_slot(state, choice.proven), to) &&
+        (choice.may_detour || !tree_is_detour(state, target, choice.proven))) {
+        return choice.proven;
     }
-    /* Either the link between two zones is broken, or only this node's access to it. */
-    const bool tries_far =
-        !table_is_near(&state->table, to) && (turn % 2 == 0 || state->table.near_count == 0);
-    uint32_t slot = tries_far ? relay_in_third_zone(state, to) : NO_SLOT;
-    slot = slot != NO_SLOT ? slot : relay_in_own_zone(state, to, turn);
+    /* The fault may affect this node's whole zone, or only this node. */
+    const uint32_t near = relay_in_own_zone(state, to, choice.turn);
+    const bool tries_far = (choice.may_detour || !table_is_near(&state->table, to)) &&
+                           (choice.turn % 2 == 0 || near == NO_SLOT);
+    const uint32_t far = tries_far ? relay_in_other_zone(state, to) : NO_SLOT;
+    const uint32_t slot = far != NO_SLOT ? far : near;
     return slot != NO_SLOT ? hash_at(state, slot) : NO_TARGET;
 }

@@ -36,9 +36,17 @@ bool tree_split(struct node_state *state, struct hash_range range, struct tree_s
 uint64_t tree_pick_head(const struct node_state *state, uint64_t after);
 /* A random live member of the zone, if possible one that is ALIVE and not `previous`. */
 uint64_t tree_pick_root(struct node_state *state, uint32_t zone, uint64_t previous);
-/* An ALIVE member that may reach the target although this node does not. That is `proven` if
- * possible, and else a different one in each turn. A message within a zone never leaves it. */
-uint64_t tree_pick_relay(struct node_state *state, uint64_t target, uint64_t proven, uint32_t turn);
+
+struct relay_choice {
+    uint64_t proven; /* preferred, if it is suitable */
+    uint32_t turn;   /* each gives a different relay */
+    bool may_detour;
+};
+
+/* An ALIVE member that may reach the target although this node does not. */
+uint64_t tree_pick_relay(struct node_state *state, uint64_t target, struct relay_choice choice);
+/* A *detour* leads to a member of this node's zone through a relay in another. */
+bool tree_is_detour(const struct node_state *state, uint64_t target, uint64_t relay);
 
 /* The slot of another member that is live, or NO_SLOT. */
 uint32_t tree_live_slot(const struct node_state *state, uint64_t name_hash);

@@ -147,6 +147,68 @@ Test(updating, relays_bridge_a_cut_within_a_zone) {
     heal_and_end();
 }
 
+Test(updating, a_member_that_only_other_zones_reach_gets_and_sends_records) {
+    form(30, ZONES, 1);
+    both_ways(SIM_CUT, (struct sim_hosts){0, 1, 1}, (struct sim_hosts){ZONES, 9, ZONES}, 0);
+    stream_within_bound(60, 50 * STAGE_MS);
+    heal_and_end();
+}
+
+Test(updating, a_slow_member_is_not_mistaken_for_a_queue) {
+    form(30, ZONES, 1);
+    stage_act(&stage, SIM_DELAY, 1, 1, 0, 80 * STAGE_MS);
+    stream_within_bound(300, 20 * STAGE_MS);
+    heal_and_end();
+}
+
+Test(updating, jitter_is_not_mistaken_for_a_queue) {
+    stage_init(&stage, 24, 1);
+    stage.settings.zones = ZONES;
+    stage.settings.network.delay_random_ns = 8 * STAGE_MS;
+    cr_assert(stage_form(&stage));
+    stage_run(&stage, 10 * STAGE_SECOND);
+    stream_within_bound(300, 10 * STAGE_MS);
+    heal_and_end();
+}
+
+/* No head has measured a round trip yet. */
+Test(updating, the_first_records_among_many_small_zones_meet_the_bound_despite_loss, TIER_CI) {
+    form(80, 40, 1);
+    stage_act(&stage, SIM_LOSS, 0, 1, 0, SIM_MILLION / 10);
+    stream_within_bound(40, 50 * STAGE_MS);
+    heal_and_end();
+}
+
+/* Zone 0 cannot reach zone 2, and crashes before its head has tried a relay. */
+Test(updating, a_record_that_has_left_a_crashed_zone_reaches_all_others) {
+    enum { HOSTS = 12 };
+    form(HOSTS, ZONES, 1);
+    both_ways(SIM_CUT, zone(0), zone(2), 0);
+    update(0);
+    stage_run(&stage, 30 * STAGE_MS);
+    const uint32_t version = version_at(0, 0);
+    const uint64_t left_ns = bound_ns() - 30 * STAGE_MS;
+    cr_assert(version_at(1, 0) == version && version_at(2, 0) < version);
+    sim_act(stage.sim, &(struct sim_action){.kind = SIM_CRASH, .who = zone(0)});
+    stage_run(&stage, left_ns);
+    for (uint32_t host = 2; host < HOSTS; host += ZONES) {
+        cr_assert_eq(version_at(host, 0), version, "host %u", host);
+    }
+    heal_and_end();
+}
+
+Test(updating, a_small_burst_does_not_delay_a_single_record) {
+    stage_init(&stage, 25, 1);
+    stage.settings.config.gossip_burst = 8;
+    stage.settings.config.gossip_packets_per_s = 20;
+    cr_assert(stage_form(&stage));
+    stage_run(&stage, 10 * STAGE_SECOND);
+    update(0);
+    stage_run(&stage, bound_ns());
+    cr_assert_eq(lacking(0), 0);
+    heal_and_end();
+}
+
 /* The head has tokens for less than half of its batches. One zone also loses a batch. */
 Test(updating, a_head_that_is_short_of_tokens_starves_no_zone) {
     enum { HOSTS = 16, MANY_ZONES = 8, GAP_NS = 20 * STAGE_MS };
@@ -208,7 +270,7 @@ static void flood_thin_link(uint32_t hosts, uint32_t together, uint64_t gap_ns) 
 }
 
 Test(updating, no_rate_of_updates_overflows_a_thin_link, TIER_CI) {
-    static const uint32_t sizes[] = {9, 15, 30, 60};
+    static const uint32_t sizes[] = {9, 12, 15, 30, 45, 60};
     for (size_t i = 0; i < sizeof(sizes) / sizeof(*sizes); i++) {
         flood_thin_link(sizes[i], 1, STAGE_SECOND);
         flood_thin_link(sizes[i], 1, 10 * STAGE_MS);

@@ -57,6 +57,24 @@ Test(send_window, a_queue_shrinks_it_and_pauses_the_sender) {
     cr_assert_eq(send_window_haste_ns(&window, limits(), 2 * FLOOR), TIME_NEVER);
 }
 
+Test(send_window, on_a_wide_link_only_a_run_of_late_answers_is_a_queue) {
+    exchange(1, false);
+    for (int i = 1; i < SEND_WINDOW_SAMPLES; i++) {
+        exchange(80, false);
+        cr_assert_not(send_window_has_queue(&window, limits()));
+        cr_assert(send_window_has_slack(&window, limits(), now_ns));
+    }
+    exchange(80, false);
+    cr_assert(send_window_has_queue(&window, limits()));
+    cr_assert_not(send_window_has_slack(&window, limits(), now_ns));
+}
+
+Test(send_window, a_link_that_may_be_thin_has_slack_only_while_it_is_idle) {
+    exchange(10, false);
+    cr_assert_not(send_window_has_slack(&window, limits(), now_ns));
+    cr_assert(send_window_has_slack(&window, limits(), now_ns + NS_PER_S));
+}
+
 Test(send_window, an_idle_one_starts_over) {
     exchange(10, true);
     now_ns += 2 * NS_PER_S;

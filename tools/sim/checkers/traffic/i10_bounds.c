@@ -137,7 +137,7 @@ static void count_tree_message(struct watch *watch, struct bounds *own,
         window->others++;
         return;
     }
-    if (!wire_tree_is_request(&message)) {
+    if (!wire_tree_is_request(&message) && message.kind != TREE_CHECK) {
         return;
     }
     window->tree_requests++;
