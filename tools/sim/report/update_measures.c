@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "membership/wire/outbox.h"
+#include "membership/wire/tree_wire.h"
 #include "membership/wire/wire.h"
 #include "tools/sim/engine/sim_memory.h"
 #include "tools/sim/report/detection.h"
@@ -47,18 +48,40 @@ static bool has_missed(const struct sim *sim, uint32_t host, const struct update
            held->record->payload_version < payload_version;
 }
 
+/* Returns the bytes before the first update, or 0 if the message has none. In every kind of message,
+ * they end with the count. */
+static size_t header_bytes_of(const uint8_t *message, size_t bytes) {
+    struct bytes_reader reader = bytes_reader_of(message, bytes);
+    struct wire_tree tree;
+    (void)bytes_get(&reader, MESSAGE_HEADER_BYTES);
+    switch (message[0]) {
+    case MESSAGE_GOSSIP:
+    case MESSAGE_GOSSIP_REPLY:
+        return MESSAGE_HEADER_BYTES + (size_t)WIRE_COUNT_BYTES;
+    case MESSAGE_RECORDS:
+        return MESSAGE_HEADER_BYTES + (size_t)WIRE_RECORDS_BYTES;
+    case MESSAGE_TREE:
+        return wire_tree_get(&reader, &tree) && wire_tree_is_request(&tree)
+                   ? (size_t)(tree.updates - message)
+                   : 0;
+    default:
+        return 0;
+    }
+}
+
 static void on_send(void *context, struct sim *sim, uint32_t from, uint32_t to, uint8_t channel,
                     const uint8_t *message, size_t bytes) {
     struct update_measures *measures = context;
-    const bool is_gossip = message[0] == MESSAGE_GOSSIP || message[0] == MESSAGE_GOSSIP_REPLY;
-    if (measures->issued.count == 0 || channel != CHANNEL_GOSSIP ||
-        !(is_gossip || message[0] == MESSAGE_RECORDS)) {
+    if (measures->issued.count == 0 || channel != CHANNEL_GOSSIP) {
+        return;
+    }
+    const size_t header_bytes = header_bytes_of(message, bytes);
+    if (header_bytes == 0) {
+        /* The tree's acknowledgments name no record, but are part of what one costs. */
+        measures->bytes += message[0] == MESSAGE_TREE ? SIM_PACKET_OVERHEAD + bytes : 0;
         return;
     }
     struct record_pool *pool = sim_gossip(sim, from)->record_pool;
-    /* In both kinds of message, the count is the last field before the updates. */
-    const size_t header_bytes =
-        MESSAGE_HEADER_BYTES + (is_gossip ? (size_t)WIRE_COUNT_BYTES : WIRE_RECORDS_BYTES);
     struct bytes_reader reader = bytes_reader_of(message, bytes);
     (void)bytes_get(&reader, header_bytes - WIRE_COUNT_BYTES);
     size_t carried_bytes = 0;
@@ -70,7 +93,7 @@ static void on_send(void *context, struct sim *sim, uint32_t from, uint32_t to, 
                 ? map_find(&measures->issued, key_of(update.known->digest, update.liveness.version))
                 : NULL;
         if (payload_version != NULL &&
-            (is_gossip || has_missed(sim, to, &update, *payload_version))) {
+            (message[0] != MESSAGE_RECORDS || has_missed(sim, to, &update, *payload_version))) {
             carried_bytes += wire_update_bytes(&update);
         }
     }
