@@ -206,13 +206,14 @@ static const struct setting settings[] = {
          "declared dead later, and a member with heavy packet loss stays in the ring. "
          "ring.policy = storage makes the default 20000."),
     NUMBER("gossip.fanout", gossip_fanout, 1, 16, CHANGES(PRESET(4, 4, 4)),
-           "Number of members that receive each round of gossip. Raise it to spread updates "
-           "faster, at the cost of more packets."),
+           "Number of members that receive each round of gossip. Raise it to spread joins, "
+           "suspicions and deaths faster, at the cost of more packets. New metadata normally goes "
+           "down a tree instead."),
     TIME("gossip.tick_ms", gossip_tick_ms, 1, 10, 60000, CHANGES(PRESET(200, 500, 50)),
-         "Interval between retransmissions of an update. Lower it to recover from packet "
+         "Interval between retransmissions of gossip. Lower it to recover from packet "
          "loss sooner; bursts of changes then cost more packets."),
     TIME("gossip.window_ms", gossip_window_ms, 1, 0, 1000, CHANGES(PRESET(5, 5, 5)),
-         "Time for which a new update waits to be batched with others. Raise it to send "
+         "Time for which new gossip waits to be batched. Raise it to send "
          "fewer packets; every hop is delayed by as much."),
     NUMBER("gossip.packets_per_s", gossip_packets_per_s, 1, 100000,
            CHANGES(PRESET(1000, 1000, 1000)),
@@ -222,7 +223,8 @@ static const struct setting settings[] = {
     NUMBER("gossip.burst", gossip_burst, 1, 1024, CHANGES(PRESET(32, 32, 32)),
            "Gossip packets that may be sent back to back before gossip.packets_per_s "
            "applies. Lower it if switches drop bursts; large batches of updates then spread "
-           "more slowly."),
+           "more slowly. Below 25, new metadata is gossiped instead of going down a tree, which "
+           "takes five times the packets."),
     NUMBER("datagram_bytes", datagram_bytes, 576, 1452, PRESET(1400, 1400, 1400),
            "Maximum UDP payload. Lower it where tunnels reduce the MTU, because fragments "
            "are often lost; this costs more packets and leaves less space for metadata."),
