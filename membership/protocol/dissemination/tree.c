@@ -37,8 +37,9 @@ static bool is_supported(const struct node_state *state) {
 }
 
 bool tree_originate(struct tree *tree, const struct node_state *state) {
+    struct update update;
     if (member_own(state)->status != HENGE_ALIVE || state->table.live_count == 0 ||
-        (!tree->has_new_record && !is_supported(state))) {
+        !tree_update_of(state, 0, &update) || (!tree->has_new_record && !is_supported(state))) {
         return false;
     }
     tree->has_new_record = true;
