@@ -170,8 +170,7 @@ struct henge_config {
      * minimum. A lower value detects failures sooner, with more false positives. */
     uint32_t suspicion_max_factor;
     /* gossip.fanout: 1..16 (4). Members that receive each round of gossip. A higher value spreads
-     * changes of liveness faster and sends more packets. New metadata normally uses a tree instead,
-     * to which this and the next two settings do not apply. */
+     * joins and deaths faster and sends more packets. New metadata normally uses a tree instead. */
     uint32_t gossip_fanout;
     /* gossip.tick_ms: 10..60000 (200, 500, 50). Interval between retransmissions of gossip. A lower
      * value recovers from loss sooner and sends more packets. */
@@ -179,8 +178,7 @@ struct henge_config {
     /* gossip.window_ms: 0..1000 (5). How long new gossip waits to be batched. */
     uint32_t gossip_window_ms;
     /* gossip.packets_per_s: 1..100000 (1000). Limit on this node's sustained gossip packet rate.
-     * gossip.burst: 1..1024 (32). Packets that may be sent back to back before it applies. Below
-     * 25, new metadata is gossiped too. */
+     * gossip.burst: 1..1024 (32). Packets that may be sent back to back before it applies. */
     uint32_t gossip_packets_per_s;
     uint32_t gossip_burst;
     /* datagram_bytes: 576..1452 (1400). Maximum UDP payload. A higher value needs fewer packets but

@@ -98,13 +98,22 @@ Test(measures, an_update_reaches_all_others) {
     cr_expect_gt(figures->update_bytes, 19 * 40);
 }
 
-static double update_bytes_with(const char *faults) {
+enum { GOSSIPING_BURST = 24 }; /* too small for the tree */
+
+static double update_bytes_with(int burst, const char *faults) {
     char text[256];
-    snprintf(text, sizeof(text), "nodes 20\nduration 40\nat 10 mark\nat 20 metadata 4\n%s\n",
-             faults);
+    snprintf(text, sizeof(text),
+             "nodes 20\nset gossip.burst %d\nduration 40\nat 10 mark\nat 20 metadata 4\n%s\n",
+             burst, faults);
     run(text);
     reading_close();
     return (double)result.figures.update_bytes;
+}
+
+Test(measures, an_update_on_the_tree_costs_a_request_and_an_answer_per_member) {
+    const double bytes = update_bytes_with(32, "");
+    cr_expect_gt(bytes, 19 * 2 * (SIM_PACKET_OVERHEAD + 40));
+    cr_expect_lt(bytes, update_bytes_with(GOSSIPING_BURST, "") / 3);
 }
 
 /* The margin is for chance, and for the member that is missing. */
@@ -117,10 +126,11 @@ Test(measures, other_gossip_is_no_traffic_of_an_update) {
         "at 25 pause 4 for 3",       /* the origin refutes with that record */
         "at 25 broadcast 7 100",     /* uses the same channel */
         "at 9.999 metadata 10..19"}; /* still in flight at the mark */
-    const double alone = update_bytes_with("");
+    const double alone = update_bytes_with(GOSSIPING_BURST, "");
     for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
-        cr_expect_float_eq(update_bytes_with(faults[i]) / alone, 1, 0.15, "%s: %llu, not %.0f",
-                           faults[i], (unsigned long long)result.figures.update_bytes, alone);
+        cr_expect_float_eq(update_bytes_with(GOSSIPING_BURST, faults[i]) / alone, 1, 0.15,
+                           "%s: %llu, not %.0f", faults[i],
+                           (unsigned long long)result.figures.update_bytes, alone);
     }
 }
 

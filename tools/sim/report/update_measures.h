@@ -2,7 +2,8 @@
  * of measures.h, and starts at the same mark.
  *
  * Gossip about crashes, joins and refutations uses the same messages, and often the same datagram.
- * So a datagram counts with the size that it would have without those. */
+ * So a datagram counts with the size that it would have without those. The tree's
+ * acknowledgments all count. */
 #ifndef TOOLS_SIM_REPORT_UPDATE_MEASURES_H
 #define TOOLS_SIM_REPORT_UPDATE_MEASURES_H
 
