@@ -22,7 +22,10 @@ static bool keep(struct cluster *cluster, uint32_t from, uint32_t to, uint8_t *m
     (void)cluster;
     (void)to;
     uint8_t type = message[0] % KEPT_MAX;
-    if (bytes > kept_bytes[type]) {
+    /* A relay leaves the updates to their receiver. */
+    const bool is_opaque =
+        type == MESSAGE_TREE && (message[MESSAGE_HEADER_BYTES + 1] & TREE_TO_RELAY) != 0;
+    if (bytes > kept_bytes[type] && !is_opaque) {
         memcpy(kept[type], message, bytes);
         kept_bytes[type] = bytes;
         kept_from[type] = from;
