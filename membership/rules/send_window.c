@@ -64,8 +64,9 @@ bool send_window_has_slack(const struct send_window *window, struct window_limit
     const uint64_t idle_since_ns = time_later(window->answered_ns, window->open_ns);
     const bool is_idle =
         window->unanswered_bytes == 0 && now_ns >= idle_since_ns + IDLE_HOPS * limits.hop_ns;
-    return is_idle || ((is_proven_wide(window, limits) || limits.floor_bytes >= HASTE_BYTES) &&
-                       !send_window_has_queue(window, limits));
+    const uint32_t needed_bytes = is_idle ? SMALL_PACKET_BYTES : HASTE_BYTES;
+    return (is_proven_wide(window, limits) || limits.floor_bytes >= needed_bytes) &&
+           (is_idle || !send_window_has_queue(window, limits));
 }
 
 /* The round trip by which a queue is judged. A thin link leaves no time to rule out jitter. */

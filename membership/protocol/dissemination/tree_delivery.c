@@ -293,8 +293,7 @@ static bool send_copies(struct tree_scope scope, struct tree_delivery *delivery)
     /* Further direct copies to the same member would add nothing to the bound. */
     const bool has_space = scope.job->kind == JOB_BATCH
                                ? haste_ns(scope) == 0
-                               : scope.job->kind != JOB_WATCH &&
-                                     delivery->copies < gossip_copies(table_size(&state->table), 1);
+                               : delivery->copies < gossip_copies(table_size(&state->table), 1);
     if ((has_space || !is_relayed) && !send_copy(scope, delivery, NO_TARGET) && !is_relayed) {
         return false;
     }

@@ -181,7 +181,7 @@ Test(updating, the_first_records_among_many_small_zones_meet_the_bound_despite_l
 
 /* Zone 0 cannot reach zone 2, and crashes before its head has tried a relay. */
 Test(updating, a_record_that_has_left_a_crashed_zone_reaches_all_others) {
-    enum { HOSTS = 12 };
+    enum { HOSTS = 24 };
     form(HOSTS, ZONES, 1);
     both_ways(SIM_CUT, zone(0), zone(2), 0);
     update(0);
