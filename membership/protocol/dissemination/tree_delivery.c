@@ -267,14 +267,16 @@ static bool send_copy(struct tree_scope scope, struct tree_delivery *delivery, u
 }
 
 /* A detour (tree_targets.h) crosses a link twice, no window limits it, and its target has probably
- * crashed. So a node makes only one per period, unless their answers arrive promptly. */
+ * crashed. So a node makes only one per period, unless their answers arrive promptly, and only for
+ * a job's last target. Several silent ones point to crashes, or to a fault of this node's own. */
 static uint64_t next_relay(struct tree_scope scope, struct tree_delivery *delivery) {
     struct tree_sender *sender = scope.sender;
     const uint64_t now_ns = scope.state->now_ns, proven = sender->proven_relay;
+    const bool is_last = delivery->link.next == delivery->link.previous;
     const struct relay_choice choice = {
         .proven = proven != delivery->tried_relay ? proven : NO_TARGET,
         .turn = delivery->relayed_copies++,
-        .may_detour = sender->detours > 0 || sender->detour_ns <= now_ns};
+        .may_detour = is_last && (sender->detours > 0 || sender->detour_ns <= now_ns)};
     delivery->tried_relay = proven;
     const uint64_t relay = tree_pick_relay(scope.state, delivery->target, choice);
     if (tree_is_detour(scope.state, delivery->target, relay)) {
