@@ -48,8 +48,8 @@ static bool has_missed(const struct sim *sim, uint32_t host, const struct update
            held->record->payload_version < payload_version;
 }
 
-/* Returns the bytes before the first update, or 0 if the message has none. In every kind of message,
- * they end with the count. */
+/* Returns the bytes before the first update, or 0 if the message has none. In every kind of
+ * message, they end with the count. */
 static size_t header_bytes_of(const uint8_t *message, size_t bytes) {
     struct bytes_reader reader = bytes_reader_of(message, bytes);
     struct wire_tree tree;
