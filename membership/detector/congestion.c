@@ -115,7 +115,7 @@ uint64_t congestion_retry_ns(const struct detector *detector, const struct peer 
     return min_of(least_ns, detector->settings.timeout_max_ns);
 }
 
-static uint64_t standing_timeout_ns(const struct detector *detector, const struct peer *peer) {
+uint64_t congestion_timeout_ns(const struct detector *detector, const struct peer *peer) {
     const uint32_t index = path_budget_index(detector, peers_slot(&detector->peers, peer));
     /* Any burst can fill a thin link's queue again, and a probe would fail before that showed. */
     if (!repeat_budget_was_congested(&detector->paths.budgets.of[index],
@@ -128,12 +128,4 @@ static uint64_t standing_timeout_ns(const struct detector *detector, const struc
                                     ? FAR_PERIODS * detector->settings.period_ns
                                     : detector->settings.timeout_max_ns;
     return min_of(standing_ns + standing_ns / 4, longest_ns);
-}
-
-uint64_t congestion_timeout_ns(const struct detector *detector, const struct peer *peer) {
-    const bool is_slow =
-        zone_delay_may_be_slow_link(&detector->paths.zones[zone_of(detector, peer)].delay,
-                                    detector->peers.probed.count + 1, detector->settings.period_ns);
-    return max_of(is_slow ? congestion_retry_ns(detector, peer) : 0,
-                  standing_timeout_ns(detector, peer));
 }

@@ -433,7 +433,7 @@ bool congestion_acked(struct detector *detector, const struct incoming *ack);
 bool congestion_is_ruled_out(const struct detector *detector, uint32_t index);
 /* The least time before a ping to the peer is repeated, in case its zone's link is thin. */
 uint64_t congestion_retry_ns(const struct detector *detector, const struct peer *peer);
-/* The timeout that a slow or recently congested link to the peer's zone calls for, or 0. */
+/* The timeout that the recent congestion of the peer's zone calls for, or 0. */
 uint64_t congestion_timeout_ns(const struct detector *detector, const struct peer *peer);
 
 /* link_quality.c */

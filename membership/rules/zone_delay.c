@@ -14,8 +14,6 @@ enum { FAST_DIVISOR = 8, SLOW_DIVISOR = 64 };
 enum { PROBE_BYTES = 300, QUEUED_ROUND_TRIPS = 8 };
 /* This leaves time for one round of retries in a probe of the usual length. */
 enum { LEAST_TIMEOUT_PERCENT_MAX = 15 };
-/* A slow link carries at most this many probes per period. */
-enum { SLOW_LINK_PROBES = 45 };
 
 static uint32_t us_of(uint64_t ns) {
     return (uint32_t)(ns / NS_PER_US);
@@ -160,22 +158,12 @@ void zone_delay_learn(struct zone_delay *delay, struct timed_answer answer, bool
     }
 }
 
-/* The most of the latest round trip that can have been spent in transmission. */
-static uint64_t transmission_ns(const struct zone_delay *delay, uint32_t members,
-                                uint64_t period_ns) {
-    const uint64_t thinnest_ns = period_ns * PROBE_BYTES / THIN_LINK_BYTES / max_of(members, 1U);
-    return min_of(delay->latest_us * NS_PER_US, thinnest_ns);
-}
-
 uint64_t zone_delay_least_timeout_ns(const struct zone_delay *delay, uint32_t members,
                                      uint64_t period_ns) {
-    return min_of(QUEUED_ROUND_TRIPS * transmission_ns(delay, members, period_ns),
+    const uint64_t thinnest_ns = period_ns * PROBE_BYTES / THIN_LINK_BYTES / max_of(members, 1U);
+    const uint64_t transmission_ns = min_of(delay->latest_us * NS_PER_US, thinnest_ns);
+    return min_of(QUEUED_ROUND_TRIPS * transmission_ns,
                   period_ns * LEAST_TIMEOUT_PERCENT_MAX / 100);
-}
-
-bool zone_delay_may_be_slow_link(const struct zone_delay *delay, uint32_t members,
-                                 uint64_t period_ns) {
-    return transmission_ns(delay, members, period_ns) >= period_ns / SLOW_LINK_PROBES;
 }
 
 /* --- The calm --- */

@@ -98,10 +98,6 @@ void zone_delay_learn(struct zone_delay *delay, struct timed_answer answer, bool
  * minimum. */
 uint64_t zone_delay_least_timeout_ns(const struct zone_delay *delay, uint32_t members,
                                      uint64_t period_ns);
-/* Returns whether the link may be so slow that even one round of retries needs a longer probe.
- * That takes at most 13 members, and by default a round trip of more than 22 ms. */
-bool zone_delay_may_be_slow_link(const struct zone_delay *delay, uint32_t members,
-                                 uint64_t period_ns);
 
 /* Returns true, once, if the last check that lost a ping was a while ago, and the zone has answered
  * promptly since. */

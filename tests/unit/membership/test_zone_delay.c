@@ -144,10 +144,3 @@ Test(zone_delay, only_a_small_cluster_with_slow_answers_allows_for_a_thin_link) 
     cr_assert_eq(zone_delay_least_timeout_ns(&slow, 24, NS_PER_S), 100 * NS_PER_MS);
     cr_assert_eq(zone_delay_least_timeout_ns(&slow, 9, NS_PER_S), 150 * NS_PER_MS);
 }
-
-Test(zone_delay, a_zone_ten_milliseconds_away_is_not_a_slow_link) {
-    const struct zone_delay distant = {.latest_us = 21000}, slow = {.latest_us = 33000};
-    cr_assert_not(zone_delay_may_be_slow_link(&distant, 9, NS_PER_S));
-    cr_assert(zone_delay_may_be_slow_link(&slow, 9, NS_PER_S));
-    cr_assert_not(zone_delay_may_be_slow_link(&slow, 14, NS_PER_S));
-}
