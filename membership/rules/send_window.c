@@ -10,6 +10,7 @@ enum {
     /* Enough for the repeats that the dissemination bound needs, if the packet is small. */
     HASTE_BYTES = 2048,
     SMALL_PACKET_BYTES = 250, /* with one typical record */
+    PROVEN_BYTES_MAX = 8192,  /* a shaper may let only a burst through so quickly */
     GROWTH_BYTES_MAX = 1 << 20,
     WIDE_DIVISOR = 3,
     IDLE_HOPS = 5,
@@ -28,11 +29,6 @@ struct window_limits send_window_limits(uint64_t period_ns, uint32_t members, ui
                                   .floor_bytes = THIN_LINK_BYTES / HOPS_PER_PERIOD / 2 * members /
                                                  max_of(senders, 1U),
                                   .senders = senders};
-}
-
-uint32_t send_window_space(const struct send_window *window, struct window_limits limits) {
-    const uint32_t size = limits.floor_bytes + window->growth_bytes;
-    return size - min_of(size, window->unanswered_bytes);
 }
 
 static uint64_t shortest_recent_ns(const struct send_window *window) {
@@ -75,7 +71,30 @@ static uint64_t judged_ns(const struct send_window *window, struct window_limits
 }
 
 bool send_window_has_queue(const struct send_window *window, struct window_limits limits) {
-    return window->base_ns != 0 && judged_ns(window, limits) > window->base_ns + target_ns(limits);
+    const uint64_t accepted_ns = target_ns(limits) * (is_proven_wide(window, limits) ? 2 : 1);
+    return window->base_ns != 0 && judged_ns(window, limits) > window->base_ns + accepted_ns;
+}
+
+/* A round trip that is several times shorter than the thinnest link would take shows that this one
+ * is as many times wider. */
+static uint32_t floor_bytes(const struct send_window *window, struct window_limits limits) {
+    if (window->base_ns == 0 || send_window_has_queue(window, limits)) {
+        return limits.floor_bytes;
+    }
+    const uint64_t proven_bytes =
+        limits.floor_bytes * sending_ns(limits, SMALL_PACKET_BYTES) / window->base_ns;
+    return max_of(limits.floor_bytes, (uint32_t)min_of(proven_bytes, (uint64_t)PROVEN_BYTES_MAX));
+}
+
+uint32_t send_window_space(const struct send_window *window, struct window_limits limits) {
+    const uint32_t size = floor_bytes(window, limits) + window->growth_bytes;
+    return size - min_of(size, window->unanswered_bytes);
+}
+
+bool send_window_is_clear(const struct send_window *window, struct window_limits limits,
+                          uint32_t bytes) {
+    return window->base_ns != 0 && !send_window_has_queue(window, limits) &&
+           bytes <= send_window_space(window, limits);
 }
 
 uint64_t send_window_patience_ns(const struct send_window *window, struct window_limits limits,
@@ -99,7 +118,7 @@ uint64_t send_window_haste_ns(const struct send_window *window, struct window_li
     /* Only a short round trip proves that a link is wide. A long one may also be a thin link. */
     const bool is_wide = is_proven_wide(window, limits) ||
                          (window->round_trip_ns != 0 && window->round_trip_ns <= target_ns(limits));
-    const uint64_t haste_ns = is_wide ? 0 : thinnest_ns(limits, bytes);
+    const uint64_t haste_ns = is_wide ? 0 : sending_ns(limits, bytes);
     return haste_ns <= 2 * limits.hop_ns ? haste_ns : TIME_NEVER;
 }
 
@@ -119,11 +138,12 @@ void send_window_release(struct send_window *window, uint32_t bytes) {
     window->unanswered_bytes -= bytes;
 }
 
-/* A multiple of the time for which the bytes have kept the link busy. That is at most what the
- * thinnest link takes for them, and at most their round trip. */
+/* A multiple of the queue's length, or of what the thinnest link takes for the bytes if that is
+ * less. The distance does not count, since it keeps no link busy. */
 static uint64_t pause_ns(const struct send_window *window, struct window_limits limits,
                          uint32_t bytes) {
-    return PAUSE_FACTOR * min_of(thinnest_ns(limits, bytes), judged_ns(window, limits));
+    const uint64_t queue_ns = judged_ns(window, limits) - window->base_ns;
+    return PAUSE_FACTOR * min_of(thinnest_ns(limits, bytes), queue_ns);
 }
 
 void send_window_answered(struct send_window *window, struct window_limits limits,

@@ -4,7 +4,8 @@
  * A link may be as thin as the manual allows, and probes fail within a few hops' time once its
  * queue is full. That is too soon to wait for a sign of congestion, so a sender starts with a
  * *floor* that even such a link carries within half a hop, and sends more only as answers arrive.
- * The queue then stays short at any rate of updates.
+ * The queue then stays short at any rate of updates. A short round trip proves that the link is
+ * wider, and raises the floor in proportion.
  *
  * Beyond the floor, the window follows the delay, as in LEDBAT (RFC 6817). It grows while it is the
  * limit and round trips stay near the shortest one, so a distant zone with a wide link is not held
@@ -50,6 +51,9 @@ struct window_limits send_window_limits(uint64_t period_ns, uint32_t members, ui
 
 /* How many more bytes fit. An empty window takes one packet of any size, however. */
 uint32_t send_window_space(const struct send_window *window, struct window_limits limits);
+/* Returns whether the bytes fit, and the latest answers have shown no queue. */
+bool send_window_is_clear(const struct send_window *window, struct window_limits limits,
+                          uint32_t bytes);
 /* Returns whether the link can take a few small packets that the window does not count. */
 bool send_window_has_slack(const struct send_window *window, struct window_limits limits,
                            uint64_t now_ns);

@@ -9,6 +9,7 @@ enum {
     PATIENCE_REPEATS = 2,
     BACKLOG_FACTOR = 4,
     RELAYED_COPIES = 8,
+    YIELD_COPIES = 4, /* after which a delegate leaves half of its tokens to others */
     WATCH_COPIES = 5, /* unanswered ones, after which a root gives up on its head */
     STUCK_COPIES = 3, /* relayed ones, after which a head reports that it is stuck */
     /* An origin tries this many heads before it becomes one. The first has had a round trip to
@@ -181,6 +182,9 @@ static bool steer_submission(struct tree_scope scope, struct tree_delivery *deli
 }
 
 static bool steer_batch(struct tree_scope scope, struct tree_delivery *delivery, bool has_failed) {
+    if (delivery->copies == 1) {
+        lane_of(scope)->silent_root = delivery->target;
+    }
     if (has_failed || tree_live_slot(scope.state, delivery->target) == NO_SLOT) {
         delivery->target = tree_pick_root(scope.state, lane_of(scope)->zone, delivery->target);
     }
@@ -240,9 +244,14 @@ static bool steer(struct tree_scope scope, struct tree_delivery *delivery) {
 }
 
 /* As in gossip, a congested zone's budget pays for the repeats that cross to it, and for those
- * within it that exceed the usual number of copies. */
+ * within it that exceed the usual number of copies. A direct one that fits a window in which
+ * answers are prompt adds no more than a new batch would. */
 static bool may_repeat(struct tree_scope scope, const struct tree_delivery *delivery,
                        bool is_relayed) {
+    if (!is_relayed && scope.job->kind == JOB_BATCH &&
+        send_window_is_clear(&lane_of(scope)->window, limits_of(scope), packet_bytes(scope.job))) {
+        return true;
+    }
     const uint32_t slot = tree_live_slot(scope.state, delivery->target);
     return slot == NO_SLOT || (!is_relayed && !node_state_is_in_other_zone(scope.state, slot)) ||
            node_state_may_repeat(scope.state, slot,
@@ -301,22 +310,25 @@ static bool send_copies(struct tree_scope scope, struct tree_delivery *delivery)
     }
     if (delivery->copies++ == 0) {
         delivery->first_stamp_us = tree_stamp_us(state);
-    } else if (scope.job->kind == JOB_BATCH && delivery->copies > 2) {
-        /* One loss may be chance, and a queue shows in the round trips before it overflows. */
+    } else if (scope.job->kind == JOB_BATCH &&
+               delivery->silent_ns > 2 * patience_ns(scope) + interval_ns(scope)) {
+        /* One lost round trip may be chance, and a queue shows in the others before it overflows. */
         send_window_timed_out(&lane_of(scope)->window);
     }
     return true;
 }
 
-/* A delegate's repeats leave half of the tokens to all other copies, which the dead would otherwise
- * hold up. */
+/* The more copies a delegate has sent to a member, the more tokens it leaves to other deliveries.
+ * Otherwise its repeats to the dead would hold up those that make good a loss. */
 static uint64_t tokens_ready_ns(struct tree_scope scope, const struct tree_delivery *delivery) {
     const struct token_bucket *packets = &scope.sender->packets;
-    const uint64_t half_ns = packets->full_ns - min_of(packets->full_ns, packets->burst_ns / 2);
     const uint64_t any_ns =
         token_bucket_has(packets, scope.state->now_ns) ? 0 : token_bucket_ready(packets);
-    const bool yields = delivery->copies > 0 && scope.job->kind == JOB_RANGE;
-    return time_later(any_ns, yields ? half_ns : 0);
+    if (scope.job->kind != JOB_RANGE || delivery->copies == 0) {
+        return any_ns;
+    }
+    const uint64_t usable_ns = packets->burst_ns * YIELD_COPIES / (YIELD_COPIES + delivery->copies);
+    return time_later(any_ns, packets->full_ns - min_of(packets->full_ns, usable_ns));
 }
 
 bool tree_delivery_step(struct tree_scope scope, struct tree_delivery *delivery) {

@@ -13,10 +13,11 @@
 
 struct tree_lane {
     struct send_window window;
-    uint64_t next_ns; /* the earliest time for a batch that is not full */
-    uint32_t zone;    /* a zone_number */
-    uint32_t cursor;  /* the entry with which the next batch starts */
-    bool is_behind;   /* the last batch left entries waiting */
+    uint64_t next_ns;     /* the earliest time for a batch that is not full */
+    uint64_t silent_root; /* the last one that needed a repeat; new batches avoid it */
+    uint32_t zone;        /* a zone_number */
+    uint32_t cursor;      /* the entry with which the next batch starts */
+    bool is_behind;       /* the last batch left entries waiting */
 };
 
 struct tree_entry {

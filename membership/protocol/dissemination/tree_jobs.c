@@ -126,13 +126,13 @@ static struct tree_job *start_batch(struct tree_jobs *jobs, struct tree_scope sc
                                     const struct tree_batch *batch) {
     struct tree_job *job = job_create(jobs, scope.state, JOB_BATCH, &batch->request);
     if (job != NULL) {
-        const uint32_t zone = scope.head->lanes[batch->lane].zone;
-        const uint64_t root = tree_pick_root(scope.state, zone, NO_TARGET);
+        const struct tree_lane *lane = &scope.head->lanes[batch->lane];
+        const uint64_t root = tree_pick_root(scope.state, lane->zone, lane->silent_root);
         const struct tree_piece whole = {{root, UINT64_MAX}, batch->request.members};
         job->batch = batch->number;
         job->since = batch->since;
         job->lane = batch->lane;
-        tree_job_note_round_trip(job, scope.head->lanes[batch->lane].window.round_trip_ns);
+        tree_job_note_round_trip(job, lane->window.round_trip_ns);
         (void)tree_delivery_add(scope.state, job, whole, root);
     }
     return job;

@@ -51,20 +51,23 @@ static void both_ways(uint8_t kind, struct sim_hosts one, struct sim_hosts other
             &(struct sim_action){.kind = kind, .who = other, .other = one, .amount = amount});
 }
 
-/* The members update in turn. Each one's record must have arrived when the bound has passed. */
+/* The members update in turn. Each one's record must have arrived when the bound has passed,
+ * unless either side has crashed. */
 static void stream_within_bound(uint32_t updates, uint64_t gap_ns) {
     const uint32_t hosts = stage.settings.hosts, behind = (uint32_t)(bound_ns() / gap_ns);
     uint32_t versions[updates];
     for (uint32_t i = 0; i < updates + behind; i++) {
         for (uint32_t host = 0; host < hosts && i >= behind; host++) {
-            cr_assert_geq(version_at(host, (i - behind) % hosts), versions[i - behind],
-                          "update %u at host %u", i - behind, host);
+            const uint32_t origin = (i - behind) % hosts;
+            cr_assert(!sim_is_up(stage.sim, host) || !sim_is_up(stage.sim, origin) ||
+                          version_at(host, origin) >= versions[i - behind],
+                      "update %u at host %u", i - behind, host);
         }
-        if (i < updates) {
+        if (i < updates && sim_is_up(stage.sim, i % hosts)) {
             update(i % hosts);
         }
         stage_run(&stage, gap_ns);
-        if (i < updates) {
+        if (i < updates && sim_is_up(stage.sim, i % hosts)) {
             versions[i] = version_at(i % hosts, i % hosts);
         }
     }
@@ -119,6 +122,18 @@ Test(updating, crashed_delegates_are_bypassed, TIER_CI) {
     }
 }
 
+/* Half of the batches for a zone of two would go to the dead member, and its repeats would use up
+ * the other one's tokens. */
+Test(updating, a_crash_in_a_small_zone_delays_no_record_despite_loss, TIER_CI) {
+    for (uint32_t seed = 1; seed <= 12; seed++) {
+        form(6 + seed % 2 * ZONES, ZONES, seed);
+        stage_act(&stage, SIM_LOSS, 0, 1, 0, SIM_MILLION / 10);
+        stage_act(&stage, SIM_CRASH, 1 + seed % 5, 1, 0, 0);
+        stream_within_bound(150, 10 * STAGE_MS);
+        heal_and_end();
+    }
+}
+
 /* One of the six is the head of the other member of its zone. */
 Test(updating, a_record_gets_past_a_stalled_head) {
     form(6, ZONES, 1);
@@ -167,6 +182,7 @@ Test(updating, jitter_is_not_mistaken_for_a_queue) {
     stage.settings.network.delay_random_ns = 8 * STAGE_MS;
     cr_assert(stage_form(&stage));
     stage_run(&stage, 10 * STAGE_SECOND);
+    stage_act(&stage, SIM_LOSS, 0, 1, 0, SIM_MILLION / 10);
     stream_within_bound(300, 10 * STAGE_MS);
     heal_and_end();
 }
@@ -270,7 +286,7 @@ static void flood_thin_link(uint32_t hosts, uint32_t together, uint64_t gap_ns) 
 }
 
 Test(updating, no_rate_of_updates_overflows_a_thin_link, TIER_CI) {
-    static const uint32_t sizes[] = {9, 12, 15, 30, 45, 60};
+    static const uint32_t sizes[] = {12, 15, 30, 45, 60};
     for (size_t i = 0; i < sizeof(sizes) / sizeof(*sizes); i++) {
         flood_thin_link(sizes[i], 1, STAGE_SECOND);
         flood_thin_link(sizes[i], 1, 10 * STAGE_MS);

@@ -40,11 +40,22 @@ Test(send_window, repeats_beyond_it_keep_to_the_thinnest_rate_unless_round_trips
     cr_assert_eq(send_window_haste_ns(&window, limits(), 2 * FLOOR), 50 * NS_PER_MS);
     exchange(1, false);
     cr_assert_eq(send_window_haste_ns(&window, limits(), 2 * FLOOR), 0);
-    cr_assert_eq(send_window_haste_ns(&window, limits(), 4 * FLOOR), TIME_NEVER);
+    cr_assert_eq(send_window_haste_ns(&window, limits(), 20 * FLOOR), TIME_NEVER);
     now_ns += 2 * NS_PER_S;
     exchange(40, false);
     cr_assert_eq(send_window_haste_ns(&window, limits(), 2 * FLOOR), 50 * NS_PER_MS);
     cr_assert_eq(send_window_haste_ns(&window, limits(), FLOOR), 0);
+}
+
+Test(send_window, a_short_round_trip_raises_the_floor_until_a_queue_shows) {
+    exchange(2, false); /* the thinnest link would take over 8 ms */
+    cr_assert_gt(send_window_space(&window, limits()), 4 * FLOOR);
+    cr_assert(send_window_is_clear(&window, limits(), 4 * FLOOR));
+    for (int i = 0; i < SEND_WINDOW_SAMPLES; i++) {
+        exchange(80, false);
+    }
+    cr_assert_eq(send_window_space(&window, limits()), FLOOR);
+    cr_assert_not(send_window_is_clear(&window, limits(), PACKET));
 }
 
 Test(send_window, a_queue_shrinks_it_and_pauses_the_sender) {
