@@ -285,7 +285,7 @@ const struct topology_diagnosis *membership_topology_diagnosis(const struct memb
 /* From the next step until membership_census_end, asks the listed members which record they hold
  * (census.h). on_answer is called at most once for each index. Returns HENGE_BUSY if an earlier
  * census has not been ended. May also return HENGE_NO_MEMORY. */
-enum henge_status membership_census_begin(struct membership *membership,
+enum henge_status membership_census_begin(struct membership *membership, enum census_kind kind,
                                           const uint64_t *name_hashes, uint32_t count,
                                           census_answer_function *on_answer, void *context,
                                           uint64_t now_ns);

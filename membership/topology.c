@@ -53,7 +53,7 @@ void membership_topology_restored(struct membership *membership) {
     }
 }
 
-enum henge_status membership_census_begin(struct membership *membership,
+enum henge_status membership_census_begin(struct membership *membership, enum census_kind kind,
                                           const uint64_t *name_hashes, uint32_t count,
                                           census_answer_function *on_answer, void *context,
                                           uint64_t now_ns) {
@@ -65,7 +65,8 @@ enum henge_status membership_census_begin(struct membership *membership,
     if (spread->census != NULL) {
         return HENGE_BUSY;
     }
-    spread->census = census_create(&membership->state, name_hashes, count, on_answer, context);
+    spread->census =
+        census_create(&membership->state, kind, name_hashes, count, on_answer, context);
     return spread->census != NULL ? HENGE_OK : HENGE_NO_MEMORY;
 }
 

@@ -3,7 +3,8 @@
  *
  * A view can be outdated in two ways. It may list a process that has since crashed or restarted, so
  * a census asks the very generation that the view lists. And a running process may have withdrawn a
- * claim a moment ago, so the check lasts at least as long as gossip takes to arrive. */
+ * claim a moment ago, so its answer counts only once its record has arrived. A member of 0.8.0 does
+ * not name its record, so the check also lasts at least as long as gossip takes. */
 #include "core/api/stop_check.h"
 #include "base/caller_struct.h"
 #include "core/health/conditions.h"
@@ -176,9 +177,10 @@ static enum henge_status begin_roll_call(struct henge_stop_check *check) {
     status = list_members(check, view);
     henge_reader_end(check->reader);
     check->began_ns = runtime_now_ns(check->node->runtime);
-    return status != HENGE_OK ? status
-                              : node_census_begin(check->node, check->name_hashes, check->silent,
-                                                  -1, &check->census);
+    return status != HENGE_OK
+               ? status
+               : node_census_begin(check->node, CENSUS_WITH_RECORDS, check->name_hashes,
+                                   check->silent, -1, &check->census);
 }
 
 /* Returns HENGE_OK if the roll call has ended, and did so recently. */

@@ -7,6 +7,7 @@ struct node_census {
     struct henge_allocator allocator; /* the census may outlive the runtime */
     const uint64_t *name_hashes;      /* only during node_census_begin */
     uint32_t count;
+    enum census_kind kind;
     int wake_fd;
     uint32_t taken;
     /* Sequentially consistent: each side writes one of these and then reads the other, so a wake-up
@@ -34,8 +35,8 @@ enum henge_status node_census_control(const struct control *control, uint64_t no
         membership_census_end(membership);
         return HENGE_OK;
     }
-    return membership_census_begin(membership, census->name_hashes, census->count, on_answer,
-                                   census, now_ns);
+    return membership_census_begin(membership, census->kind, census->name_hashes, census->count,
+                                   on_answer, census, now_ns);
 }
 
 static size_t census_bytes(uint32_t count) {
@@ -48,8 +49,9 @@ static void census_free(struct node_census *census) {
     memory_release(&memory, census, census_bytes(census->count), HENGE_MEMORY_CORE);
 }
 
-enum henge_status node_census_begin(struct henge_node *node, const uint64_t *name_hashes,
-                                    uint32_t count, int wake_fd, struct node_census **census_out) {
+enum henge_status node_census_begin(struct henge_node *node, enum census_kind kind,
+                                    const uint64_t *name_hashes, uint32_t count, int wake_fd,
+                                    struct node_census **census_out) {
     struct memory memory;
     memory_init(&memory, &node->runtime->memory.allocator);
     struct node_census *census =
@@ -61,6 +63,7 @@ enum henge_status node_census_begin(struct henge_node *node, const uint64_t *nam
     census->allocator = memory.allocator;
     census->name_hashes = name_hashes;
     census->count = count;
+    census->kind = kind;
     census->wake_fd = wake_fd;
     atomic_init(&census->wants_wake, true);
     struct control control = {.kind = CONTROL_CENSUS, .census = census};

@@ -5,6 +5,7 @@
 #define CORE_SERVICE_NODE_CENSUS_H
 
 #include "core/queues/control.h"
+#include "membership/state/settings.h"
 #include "membership/state/topology_blob.h"
 
 struct node_census;
@@ -18,8 +19,9 @@ struct census_answer {
  * eventfd, or -1. It is signaled by the first answer, and again by the first answer after
  * node_census_next has returned false. Returns HENGE_BUSY if the node is already running a census,
  * and may also return HENGE_STOPPED or HENGE_NO_MEMORY. [may block] */
-enum henge_status node_census_begin(struct henge_node *node, const uint64_t *name_hashes,
-                                    uint32_t count, int wake_fd, struct node_census **census_out);
+enum henge_status node_census_begin(struct henge_node *node, enum census_kind kind,
+                                    const uint64_t *name_hashes, uint32_t count, int wake_fd,
+                                    struct node_census **census_out);
 /* Takes the next answer; each member answers at most once. [wait-free] */
 bool node_census_next(struct node_census *census, struct census_answer *answer_out);
 /* Frees the census, which may be NULL. The node may have stopped. Pass a NULL node if it no longer

@@ -170,6 +170,9 @@ struct membership_observer {
     void (*on_convergence)(void *context, uint64_t apart_ns);
 };
 
+/* When a member's answer to a census counts: immediately, or once this node also has the member's
+ * own record as it was at that time. */
+enum census_kind { CENSUS_PROMPT, CENSUS_WITH_RECORDS };
 /* The member at `index` of a census holds this record. The function must not end the census. */
 typedef void census_answer_function(void *context, uint32_t index, const struct topology_id *id);
 

@@ -25,7 +25,8 @@ enum {
     TOPOLOGY_FETCH = 8,     /* the content does not fit in a datagram */
     TOPOLOGY_ANSWER = 16,   /* to a datagram or a census query */
     TOPOLOGY_OUTSIDER = 32, /* the sender doubts that it is in the right cluster */
-    TOPOLOGY_CENSUS = 64    /* the offset is an index and the part a nonce, which replies echo */
+    TOPOLOGY_CENSUS = 64,   /* the offset is an index and the part a nonce, which replies echo */
+    TOPOLOGY_VERSION = 128  /* in a census query: add the version of your own record to the nonce */
 };
 
 struct wire_ring {

@@ -53,7 +53,8 @@ static enum henge_status take_census(int host) {
     const uint64_t names[NODES] = {hash64_text("h0"), hash64_text("h1"), hash64_text("h2")};
     struct node_census *census;
     struct census_answer answer;
-    const enum henge_status status = node_census_begin(hosts[host].node, names, NODES, -1, &census);
+    const enum henge_status status =
+        node_census_begin(hosts[host].node, CENSUS_PROMPT, names, NODES, -1, &census);
     hosts_run(100);
     for (int answers = 1; status == HENGE_OK && node_census_next(census, &answer); answers++) {
         ASSERT(answers <= NODES && answer.index < NODES);

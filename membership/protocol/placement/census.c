@@ -7,6 +7,7 @@
 
 enum {
     NONCE_BYTES = 8,
+    VERSION_BYTES = 4,
     BATCH_QUERIES = 32, /* the replies fit in the receive buffer; 5,000 members take 160 ms */
     DATAGRAM_ROUNDS = 2,
     STREAMS_MAX = 4,
@@ -17,12 +18,15 @@ enum {
 
 struct census_entry {
     uint64_t name_hash;
-    bool has_answered;
+    struct topology_id id;    /* from its first answer, like the next */
+    uint32_t payload_version; /* 0 unless it was asked for */
+    bool has_answered, is_delivered;
 };
 
 struct census {
     census_answer_function *on_answer;
     void *context;
+    enum census_kind kind;
     uint8_t nonce[NONCE_BYTES];
     uint64_t token;  /* of its stream requests */
     uint64_t due_ns; /* of the next batch */
@@ -38,7 +42,8 @@ static size_t census_bytes(uint32_t count) {
     return sizeof(struct census) + count * sizeof(struct census_entry);
 }
 
-struct census *census_create(struct node_state *state, const uint64_t *name_hashes, uint32_t count,
+struct census *census_create(struct node_state *state, enum census_kind kind,
+                             const uint64_t *name_hashes, uint32_t count,
                              census_answer_function *on_answer, void *context) {
     struct census *census =
         memory_alloc_zeroed(state->memory, census_bytes(count), HENGE_MEMORY_MEMBER);
@@ -51,6 +56,7 @@ struct census *census_create(struct node_state *state, const uint64_t *name_hash
     census->token = TOKEN_CENSUS | (uint32_t)nonce;
     census->on_answer = on_answer;
     census->context = context;
+    census->kind = kind;
     census->due_ns = state->now_ns;
     census->backoff_ns = state->settings.probe_period_ns / HOPS_PER_PERIOD;
     census->count = census->missing = count;
@@ -66,12 +72,28 @@ void census_destroy(struct census *census, const struct node_state *state) {
     }
 }
 
-static void deliver(struct census *census, uint32_t index, const struct topology_id *id) {
-    if (!census->entries[index].has_answered) {
-        census->entries[index].has_answered = true;
+/* Passes on an answer, unless this node still lacks the record that it has named. */
+static void deliver(struct census *census, const struct node_state *state, uint32_t index) {
+    struct census_entry *entry = &census->entries[index];
+    const uint32_t slot = table_find(&state->table, entry->name_hash);
+    const struct record *record = slot != NO_SLOT ? member_at(state, slot)->record : NULL;
+    if (!entry->is_delivered &&
+        (record != NULL ? record->payload_version : 0) >= entry->payload_version) {
+        entry->is_delivered = true;
         census->missing--;
-        census->on_answer(census->context, index, id);
+        census->on_answer(census->context, index, &entry->id);
     }
+}
+
+static void note_answer(struct census *census, const struct node_state *state, uint32_t index,
+                        struct topology_id id, uint32_t payload_version) {
+    struct census_entry *entry = &census->entries[index];
+    if (!entry->has_answered) {
+        entry->has_answered = true;
+        entry->id = id;
+        entry->payload_version = payload_version;
+    }
+    deliver(census, state, index);
 }
 
 /* Gossip carries fewer than 200 suspicions per second, and some never reach a given member. The
@@ -106,13 +128,19 @@ static void answer(struct node_state *state, struct stream_payloads *payloads,
                    const struct topology_id *held, const struct incoming_message *incoming,
                    const struct wire_ring *query) {
     struct wire_ring body = wire_topology_of(held, TOPOLOGY_CENSUS | TOPOLOGY_ANSWER);
+    uint8_t part[NONCE_BYTES + VERSION_BYTES];
+    struct bytes_writer part_writer = bytes_writer_of(part, sizeof(part));
+    bytes_put(&part_writer, query->part, NONCE_BYTES);
+    if ((query->flags & TOPOLOGY_VERSION) != 0) {
+        bytes_put_u32(&part_writer, member_own(state)->record->payload_version);
+    }
     body.offset = query->offset;
-    body.part = query->part;
-    body.part_bytes = NONCE_BYTES;
+    body.part = part;
+    body.part_bytes = (uint16_t)bytes_written(&part_writer);
     if (incoming->source->stream != 0) {
         bulk_answer(
             payloads, state, incoming->source->stream,
-            bulk_payload_create(payloads, state, MESSAGE_TOPOLOGY, &body, body.part, NONCE_BYTES),
+            bulk_payload_create(payloads, state, MESSAGE_TOPOLOGY, &body, part, body.part_bytes),
             NULL);
         return;
     }
@@ -127,15 +155,18 @@ static void answer(struct node_state *state, struct stream_payloads *payloads,
 void census_receive(struct census *census, struct node_state *state,
                     struct stream_payloads *payloads, const struct topology_id *held,
                     const struct incoming_message *incoming, const struct wire_ring *body) {
-    if (body->part_bytes != NONCE_BYTES) {
+    const bool is_answer = (body->flags & TOPOLOGY_ANSWER) != 0;
+    const bool has_version = is_answer && body->part_bytes == NONCE_BYTES + VERSION_BYTES;
+    if (body->part_bytes != NONCE_BYTES && !has_version) {
         state->counters.malformed++;
-    } else if ((body->flags & TOPOLOGY_ANSWER) == 0) {
+    } else if (!is_answer) {
         answer(state, payloads, held, incoming, body);
     } else if (census != NULL && memcmp(body->part, census->nonce, NONCE_BYTES) == 0 &&
                body->offset < census->count &&
                census->entries[body->offset].name_hash == incoming->header.source_name_hash) {
-        const struct topology_id id = wire_topology_id(body);
-        deliver(census, body->offset, &id);
+        struct bytes_reader version = bytes_reader_of(body->part + NONCE_BYTES, VERSION_BYTES);
+        note_answer(census, state, body->offset, wire_topology_id(body),
+                    has_version ? bytes_get_u32(&version) : 0);
     }
 }
 
@@ -148,7 +179,9 @@ void census_stream_ended(struct census *census, uint64_t request_token) {
 /* Returns false if the outbox is full. */
 static bool ask(struct census *census, const struct node_state *state,
                 struct stream_payloads *payloads, uint32_t index, const struct member *member) {
-    const struct wire_ring query = {.flags = TOPOLOGY_CENSUS,
+    const bool wants_version = census->kind == CENSUS_WITH_RECORDS;
+    const struct wire_ring query = {.flags =
+                                        TOPOLOGY_CENSUS | (wants_version ? TOPOLOGY_VERSION : 0),
                                     .offset = index,
                                     .part_bytes = NONCE_BYTES,
                                     .part = census->nonce};
@@ -191,8 +224,10 @@ void census_step(struct census *census, struct node_state *state, struct stream_
         const struct census_entry *entry = &census->entries[index];
         const uint32_t slot =
             entry->has_answered ? NO_SLOT : table_find(&state->table, entry->name_hash);
-        if (entry->name_hash == state->name_hash) {
-            deliver(census, index, held);
+        if (entry->has_answered) {
+            deliver(census, state, index);
+        } else if (entry->name_hash == state->name_hash) {
+            note_answer(census, state, index, *held, 0);
         } else if (slot != NO_SLOT &&
                    (asked++ == BATCH_QUERIES ||
                     !ask(census, state, payloads, index, member_at(state, slot)))) {

@@ -4,7 +4,11 @@
  * the census started. Queries are paced, and retried with exponential backoff until the owner ends
  * the census. A member that is ALIVE but silent may be unreachable by datagram, so it is also
  * queried over a stream. Replying is stateless. While many members are suspected, a member also
- * replies with the suspicions that it has reported. Gossip thread only. */
+ * replies with the suspicions that it has reported.
+ *
+ * A member's new record can wait for a thin link for longer than the dissemination bound. So with
+ * CENSUS_WITH_RECORDS, a reply also names the version of that record, and counts only once it has
+ * arrived. Gossip thread only. */
 #ifndef MEMBERSHIP_PROTOCOL_PLACEMENT_CENSUS_H
 #define MEMBERSHIP_PROTOCOL_PLACEMENT_CENSUS_H
 
@@ -14,7 +18,8 @@
 struct census;
 
 /* Copies the name hashes. Returns NULL if out of memory. */
-struct census *census_create(struct node_state *state, const uint64_t *name_hashes, uint32_t count,
+struct census *census_create(struct node_state *state, enum census_kind kind,
+                             const uint64_t *name_hashes, uint32_t count,
                              census_answer_function *on_answer, void *context);
 /* NULL is ignored. */
 void census_destroy(struct census *census, const struct node_state *state);

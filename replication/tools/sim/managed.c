@@ -190,8 +190,8 @@ static void census_follow(struct host *host, uint64_t id) {
     }
     gossip_touch(host);
     const enum henge_status status =
-        membership_census_begin(host->gossip->membership, hashes, record->members_count,
-                                on_census_answer, host, node_now_ns(host));
+        membership_census_begin(host->gossip->membership, CENSUS_PROMPT, hashes,
+                                record->members_count, on_census_answer, host, node_now_ns(host));
     ASSERT(status == HENGE_OK);
     free(hashes);
 }

@@ -387,15 +387,19 @@ static void on_answer(void *context, uint32_t index, const struct topology_id *i
     answers.ids[index] = *id;
 }
 
-static enum henge_status census_begin(struct cluster *cluster, uint32_t count) {
+static enum henge_status census_of(struct cluster *cluster, enum census_kind kind, uint32_t count) {
     uint64_t names[CLUSTER_NODES_MAX];
     for (uint32_t i = 0; i < count; i++) {
         names[i] = hash64_text(cluster->nodes[i].name);
     }
     memset(&answers, 0, sizeof(answers));
     cluster->nodes[0].is_dirty = true;
-    return membership_census_begin(cluster->nodes[0].membership, names, count, on_answer, NULL,
-                                   cluster->now_ns);
+    return membership_census_begin(cluster->nodes[0].membership, kind, names, count, on_answer,
+                                   NULL, cluster->now_ns);
+}
+
+static enum henge_status census_begin(struct cluster *cluster, uint32_t count) {
+    return census_of(cluster, CENSUS_PROMPT, count);
 }
 
 Test(topology_spread, a_census_takes_one_round_trip) {
@@ -429,6 +433,34 @@ static bool bypasses_first(struct cluster *cluster, uint32_t from, uint32_t to, 
                            size_t bytes) {
     (void)cluster, (void)from, (void)message, (void)bytes;
     return to != 0;
+}
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): the signature of a filter */
+static bool passes_only_census(struct cluster *cluster, uint32_t from, uint32_t to,
+                               uint8_t *message, size_t bytes) {
+    (void)cluster, (void)from, (void)to, (void)bytes;
+    return message[0] == MESSAGE_TOPOLOGY;
+}
+
+Test(topology_spread, a_census_can_wait_for_a_record_that_is_on_its_way) {
+    struct cluster *cluster = formed(18, 5);
+    cluster->probes = false;
+    cluster->filter = passes_only_census;
+    cr_assert_eq(membership_set_serving(cluster->nodes[2].membership, false, cluster->now_ns),
+                 HENGE_OK);
+    cluster->nodes[2].is_dirty = true;
+    cr_assert_eq(census_of(cluster, CENSUS_PROMPT, 5), HENGE_OK);
+    cluster_run(cluster, 100 * NS_PER_MS);
+    cr_assert_eq(answers.count, 5);
+    membership_census_end(cluster->nodes[0].membership);
+    cr_assert_eq(census_of(cluster, CENSUS_WITH_RECORDS, 5), HENGE_OK);
+    cluster_run(cluster, NS_PER_S);
+    cr_assert(answers.count == 4 && answers.times[2] == 0);
+    cluster->filter = NULL;
+    cluster->probes = true;
+    cluster_run(cluster, 10 * NS_PER_S);
+    cr_assert(answers.count == 5 && answers.times[2] == 1);
+    cluster_destroy(cluster);
 }
 
 Test(topology_spread, a_census_brings_the_suspicions_that_gossip_has_not) {

@@ -50,8 +50,8 @@ static void begin(struct henge_topology *topology) {
             call->hashes[call->missing++] = hash64_text(member.name);
         }
     }
-    if (call->hashes == NULL || node_census_begin(topology->node, call->hashes, call->missing, -1,
-                                                  &call->census) != HENGE_OK) {
+    if (call->hashes == NULL || node_census_begin(topology->node, CENSUS_PROMPT, call->hashes,
+                                                  call->missing, -1, &call->census) != HENGE_OK) {
         roll_call_cancel(topology, topology->node);
         return;
     }

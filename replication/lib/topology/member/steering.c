@@ -108,8 +108,8 @@ static void census_begin(struct henge_topology *topology, uint64_t id) {
         hashes[i] = hash64_text(name);
         (void)snprintf(steering->census_names[i], HENGE_NAME_BYTES, "%s", name);
     }
-    if (has_memory && node_census_begin(topology->node, hashes, count, steering->census_fd,
-                                        &steering->census) == HENGE_OK) {
+    if (has_memory && node_census_begin(topology->node, CENSUS_PROMPT, hashes, count,
+                                        steering->census_fd, &steering->census) == HENGE_OK) {
         steering->census_id = id;
         steering->census_epoch = topology->record->rings_epoch;
     } else {
