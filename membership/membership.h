@@ -55,8 +55,8 @@ bool membership_receive(struct membership *membership, const uint8_t *message, s
 void membership_step(struct membership *membership, uint64_t now_ns, uint64_t watermark_ns,
                      struct outbox *outbox);
 uint64_t membership_deadline(const struct membership *membership);
-/* Set while packets arrive faster than this process can read them. Retransmissions of updates are
- * deferred meanwhile. */
+/* Set while packets arrive faster than this process can read or handle them. Retransmissions of
+ * updates are deferred meanwhile, and new records are gossiped. */
 void membership_backlog(struct membership *membership, bool has_backlog);
 /* Set while this process is under sustained overload. A join burst is then disseminated in fewer,
  * larger rounds (lazy_push.h). */

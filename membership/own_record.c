@@ -188,10 +188,10 @@ static enum henge_status check(const struct membership *membership,
 }
 
 /* The tree needs lists that are nearly complete, which they are not while this node or a burst of
- * others is joining. */
+ * others is joining. It also needs prompt answers, whereas gossip only slows down under overload. */
 static void announce_payload(struct membership *membership) {
     struct node_state *state = &membership->state;
-    if (membership->join.state == JOIN_IN_PROGRESS ||
+    if (membership->join.state == JOIN_IN_PROGRESS || membership->gossip.has_backlog ||
         anti_entropy_is_paused(&membership->anti_entropy, state) ||
         !tree_originate(&membership->tree, state)) {
         gossip_enqueue_own(&membership->gossip, state);

@@ -207,13 +207,16 @@ void membership_step(struct membership *membership, uint64_t now_ns, uint64_t wa
         broadcast_step(&membership->broadcasts, state);
         topology_step(membership);
         ring_spread_step(&membership->ring_spread, state);
-        tree_step(&membership->tree, state, membership->gossip.has_backlog);
     }
     membership->gossip.is_majority_in_doubt =
         membership->gossip.queued > 0 && membership_majority_is_in_doubt(membership);
     const uint32_t sync_slot = gossip_step(&membership->gossip, state);
     if (sync_slot != NO_SLOT) {
         membership->anti_entropy.wanted_slot = sync_slot;
+    }
+    /* Last, so that its repeats cannot take the send buffer that a refutation needs. */
+    if (!is_gone) {
+        tree_step(&membership->tree, state, membership->gossip.has_backlog);
     }
 }
 

@@ -255,7 +255,8 @@ static void step_node(struct gossip_role *role, struct henge_node *node, uint64_
 static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
     struct role_loop *loop = &role->loop;
     const uint64_t until_ns = runtime_now_ns(loop->runtime) + ITERATION_MAX_NS;
-    const bool has_backlog = runtime_backlog(loop->runtime, now_ns) > 0;
+    const bool has_backlog =
+        runtime_backlog(loop->runtime, now_ns) > 0 || role->behind_ns > OVERLOAD_NS;
     uint32_t i = 0;
     for (; i < loop->touched_count && (i == 0 || runtime_now_ns(loop->runtime) < until_ns); i++) {
         struct henge_node *node = role_loop_begin(loop, i);
