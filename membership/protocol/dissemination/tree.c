@@ -36,10 +36,17 @@ static bool is_supported(const struct node_state *state) {
     return is_supported;
 }
 
+/* The tree would take members that are this slow for failed ones, and add to their load. */
+static bool is_slow(const struct tree *tree, const struct node_state *state) {
+    return tree_sender_near_ns(&tree->jobs.sender, state) >
+           2 * state->settings.probe_period_ns / HOPS_PER_PERIOD;
+}
+
 bool tree_originate(struct tree *tree, const struct node_state *state) {
     struct update update;
     if (member_own(state)->status != HENGE_ALIVE || state->table.live_count == 0 ||
-        !tree_update_of(state, 0, &update) || (!tree->has_new_record && !is_supported(state))) {
+        is_slow(tree, state) || !tree_update_of(state, 0, &update) ||
+        (!tree->has_new_record && !is_supported(state))) {
         return false;
     }
     tree->has_new_record = true;
@@ -143,8 +150,7 @@ void tree_accept(struct tree *tree, struct node_state *state,
                  const struct incoming_message *incoming, const struct wire_tree *request,
                  bool is_news) {
     const struct tree_requester requester = tree_requester_of(state, incoming, request);
-    if (tree_has_finished(&tree->jobs.finished, requester.key)) {
-        tree_answer(state, &requester, TREE_DONE);
+    if (tree_answer_again(&tree->jobs.finished, state, &requester, request->members > 0)) {
         return;
     }
     const uint64_t origin = incoming->checked[0].name_hash;

@@ -21,6 +21,8 @@
  *     a delegate    by its requester, which divides the range itself
  *     a leaf        cannot be, so the request also goes through relays, in any zone
  *
+ * Bypasses slow down while no member answers at all, since the cause may be a delay.
+ *
  * The origin may crash together with its head, when only some zones have the record. So a root
  * *watches* the head: it checks that all zones have the batch, and if the head does not answer,
  * submits the records to the head of its own zone, as if it were their origin.

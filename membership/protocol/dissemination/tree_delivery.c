@@ -9,6 +9,7 @@ enum {
     PATIENCE_REPEATS = 2,
     BACKLOG_FACTOR = 4,
     RELAYED_COPIES = 8,
+    SILENT_MEMBERS = 3,
     YIELD_COPIES = 4, /* after which a delegate leaves half of its tokens to others */
     WATCH_COPIES = 5, /* unanswered ones, after which a root gives up on its head */
     STUCK_COPIES = 3, /* relayed ones, after which a head reports that it is stuck */
@@ -25,7 +26,7 @@ bool tree_delivery_add(struct node_state *state, struct tree_job *job, struct tr
     struct tree_delivery *delivery =
         memory_alloc(state->memory, sizeof(*delivery), HENGE_MEMORY_MEMBER);
     if (delivery == NULL) {
-        job->has_missed = true;
+        job->lacked_memory = true;
         return false;
     }
     *delivery = (struct tree_delivery){.piece = piece,
@@ -72,8 +73,33 @@ static uint64_t haste_ns(struct tree_scope scope) {
     return send_window_haste_ns(&lane_of(scope)->window, limits_of(scope), packet_bytes(scope.job));
 }
 
+static uint64_t sample_of(const struct node_state *state, const struct wire_tree *answer) {
+    const uint32_t elapsed_us = tree_stamp_us(state) - answer->stamp_us;
+    return (elapsed_us - min_of(answer->held_us, elapsed_us)) * NS_PER_US;
+}
+
+void tree_sender_note_answer(struct tree_sender *sender, const struct node_state *state,
+                             const struct wire_tree *answer, uint64_t member) {
+    const uint32_t slot = tree_live_slot(state, member);
+    sender->unanswered = 0;
+    if (slot != NO_SLOT && table_is_near(&state->table, slot) &&
+        (answer->flags & TREE_RELAYED) == 0) {
+        const uint64_t sample_ns = sample_of(state, answer);
+        sender->near_ns = min_of(sender->last_ns, sample_ns);
+        sender->last_ns = sample_ns;
+        sender->answered_ns = state->now_ns;
+    }
+}
+
+uint64_t tree_sender_near_ns(const struct tree_sender *sender, const struct node_state *state) {
+    return state->now_ns - sender->answered_ns < state->settings.probe_period_ns ? sender->near_ns
+                                                                                 : 0;
+}
+
+/* What the job has measured, unless the network has just been slower than that. */
 static uint64_t round_trip_ns(struct tree_scope scope) {
-    return min_of(scope.job->request.round_trip_ms * NS_PER_MS,
+    const uint64_t measured_ns = scope.job->request.round_trip_ms * NS_PER_MS;
+    return min_of(max_of(measured_ns, tree_sender_near_ns(scope.sender, scope.state)),
                   scope.state->settings.probe_period_ns);
 }
 
@@ -120,6 +146,12 @@ static uint64_t wait_ns(struct tree_scope scope, const struct tree_delivery *del
         max_of(patience_ns(scope) + interval_ns(scope), delivery->silent_ns / 2);
     return delivery->copies == 1 ? full_ns
                                  : min_of(full_ns, max_of(haste_ns(scope), interval_ns(scope)));
+}
+
+/* If several members are silent and none has answered, the cause is probably delay or this node's
+ * own link. Quick repeats and bypasses would then only multiply the copies, so the waits double. */
+static uint64_t backoff_ns(struct tree_scope scope, const struct tree_delivery *delivery) {
+    return scope.sender->unanswered >= SILENT_MEMBERS ? delivery->silent_ns : 0;
 }
 
 /* Deliveries. */
@@ -207,7 +239,7 @@ static bool steer_delegate(struct tree_scope scope, const struct tree_delivery *
     if (tree_split(scope.state, delivery->piece.range, &split)) {
         tree_delivery_add_pieces(scope.state, scope.job, &split);
     } else {
-        scope.job->has_missed = true;
+        scope.job->lacked_memory = true;
     }
     return false;
 }
@@ -310,6 +342,7 @@ static bool send_copies(struct tree_scope scope, struct tree_delivery *delivery)
     }
     if (delivery->copies++ == 0) {
         delivery->first_stamp_us = tree_stamp_us(state);
+        scope.sender->unanswered++;
     } else if (scope.job->kind == JOB_BATCH &&
                delivery->silent_ns > 2 * patience_ns(scope) + interval_ns(scope)) {
         /* One lost round trip may be chance, and a queue shows in the others before it overflows. */
@@ -354,7 +387,7 @@ bool tree_delivery_step(struct tree_scope scope, struct tree_delivery *delivery)
         delivery->due_ns = now_ns + RETRY_NS;
         return true;
     }
-    delivery->wait_ns = wait_ns(scope, delivery);
+    delivery->wait_ns = max_of(wait_ns(scope, delivery), backoff_ns(scope, delivery));
     delivery->silent_ns += delivery->wait_ns;
     delivery->due_ns =
         now_ns + delivery->wait_ns * (scope.sender->has_backlog ? BACKLOG_FACTOR : 1);
@@ -365,8 +398,7 @@ bool tree_delivery_step(struct tree_scope scope, struct tree_delivery *delivery)
 
 static uint64_t measure(struct tree_scope scope, const struct tree_delivery *delivery,
                         const struct wire_tree *answer) {
-    const uint32_t elapsed_us = tree_stamp_us(scope.state) - answer->stamp_us;
-    const uint64_t sample_ns = (elapsed_us - min_of(answer->held_us, elapsed_us)) * NS_PER_US;
+    const uint64_t sample_ns = sample_of(scope.state, answer);
     tree_job_note_round_trip(scope.job, sample_ns);
     if (scope.job->kind == JOB_BATCH) {
         struct tree_lane *lane = lane_of(scope);

@@ -29,6 +29,7 @@ struct tree_job {
     struct tree_requester requester;
     uint64_t busy_ns;       /* when to answer BUSY, or TIME_NEVER */
     uint32_t asked, prompt; /* deliveries: all, and those whose first copy was answered */
+    bool lacked_memory;     /* for a delivery */
     bool has_missed;        /* a member has never answered */
     uint8_t updates[];      /* for JOB_WATCH, the name hashes of their members */
 };
@@ -57,6 +58,9 @@ struct tree_sender {
     uint64_t proven_relay; /* the last one through which an answer arrived */
     uint64_t detour_ns;    /* when the next detour is allowed in any case */
     uint32_t detours;      /* how many more a prompt answer has earned */
+    uint32_t unanswered;   /* deliveries that have started since the last answer to any */
+    /* The shorter of the last two round trips within the zone, and the last one and its time. */
+    uint64_t near_ns, last_ns, answered_ns;
     bool has_backlog;
 };
 
@@ -86,6 +90,11 @@ bool tree_delivery_step(struct tree_scope scope, struct tree_delivery *delivery)
 /* Handles an answer, which may end the delivery. Returns true if it calls for a step. */
 bool tree_delivery_answered(struct tree_scope scope, struct tree_delivery *delivery,
                             const struct wire_tree *answer, uint64_t sender);
+/* Any answer, however late, shows how long the network takes. */
+void tree_sender_note_answer(struct tree_sender *sender, const struct node_state *state,
+                             const struct wire_tree *answer, uint64_t member);
+/* The round trip within the zone, or 0 if there has been none for a period. */
+uint64_t tree_sender_near_ns(const struct tree_sender *sender, const struct node_state *state);
 /* The job waits at least this long for answers, and passes that on with its requests. */
 void tree_job_note_round_trip(struct tree_job *job, uint64_t round_trip_ns);
 

@@ -145,7 +145,7 @@ void tree_head_finish(struct tree_head *head, struct node_state *state,
             continue;
         }
         if (!entry->is_stuck) {
-            tree_finish(finished, state, &entry->requester);
+            tree_finish(finished, state, &entry->requester, TREE_DONE);
         }
         *entry = head->entries[--head->count];
     }

@@ -162,10 +162,11 @@ static void job_end(struct tree_jobs *jobs, struct tree_scope scope) {
         job->has_missed = true;
         tree_delivery_end(scope, tree_delivery_of(job->deliveries.next));
     }
-    if (job->kind == JOB_RANGE && job->has_missed && 2 * job->prompt < job->asked) {
-        tree_answer(scope.state, &job->requester, TREE_DECLINED);
-    } else if (job->kind == JOB_RANGE) {
-        tree_finish(&jobs->finished, scope.state, &job->requester);
+    if (job->kind == JOB_RANGE) {
+        const bool declines =
+            job->lacked_memory || (job->has_missed && 2 * job->prompt < job->asked);
+        tree_finish(&jobs->finished, scope.state, &job->requester,
+                    declines ? TREE_DECLINED : TREE_DONE);
     }
     job_free(jobs, scope.state, job);
 }
@@ -236,6 +237,9 @@ uint64_t tree_jobs_step(struct tree_jobs *jobs, struct tree_head *head, struct n
             break;
         }
         scope.job = start_batch(jobs, scope, &batch);
+        if (scope.job == NULL || scope.job->lacked_memory) {
+            tree_head_stuck(head, state); /* so that the origins ask another head */
+        }
         due_ns = scope.job != NULL ? time_earlier(due_ns, job_step(jobs, scope)) : due_ns;
     }
     tree_head_finish(head, state, &jobs->finished, oldest_batch(jobs));
@@ -297,6 +301,7 @@ static struct tree_delivery *find_delivery(const struct tree_jobs *jobs, uint64_
 bool tree_jobs_answered(struct tree_jobs *jobs, struct tree_head *head, struct node_state *state,
                         const struct wire_tree *answer, uint64_t sender) {
     struct tree_scope scope = {&jobs->sender, head, state, NULL};
+    tree_sender_note_answer(&jobs->sender, state, answer, sender);
     struct tree_delivery *delivery = find_delivery(jobs, answer->id, &scope.job);
     return delivery != NULL && tree_delivery_answered(scope, delivery, answer, sender);
 }

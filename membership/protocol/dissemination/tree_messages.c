@@ -63,14 +63,18 @@ void tree_answer(const struct node_state *state, const struct tree_requester *re
 }
 
 void tree_finish(struct tree_finished *finished, const struct node_state *state,
-                 const struct tree_requester *requester) {
-    finished->keys[finished->next++ % TREE_FINISHED_KEYS] = requester->key;
-    tree_answer(state, requester, TREE_DONE);
+                 const struct tree_requester *requester, enum tree_kind kind) {
+    const uint32_t index = finished->next++ % TREE_FINISHED_KEYS;
+    finished->keys[index] = requester->key;
+    finished->are_done[index] = kind == TREE_DONE;
+    tree_answer(state, requester, kind);
 }
 
-bool tree_has_finished(const struct tree_finished *finished, uint64_t key) {
+bool tree_answer_again(const struct tree_finished *finished, const struct node_state *state,
+                       const struct tree_requester *requester, bool may_decline) {
     for (uint32_t i = 0; i < TREE_FINISHED_KEYS; i++) {
-        if (finished->keys[i] == key) {
+        if (finished->keys[i] == requester->key && (finished->are_done[i] || may_decline)) {
+            tree_answer(state, requester, finished->are_done[i] ? TREE_DONE : TREE_DECLINED);
             return true;
         }
     }
@@ -106,7 +110,9 @@ void tree_relay(struct node_state *state, const struct incoming_message *incomin
     const uint64_t target = message.peer;
     message.flags ^= TREE_TO_RELAY | TREE_RELAYED;
     message.peer = incoming->header.source_name_hash;
-    if (token_bucket_take(&state->replies, state->now_ns)) {
+    /* The other half is left for corrections. */
+    if (token_bucket_is_half_full(&state->replies, state->now_ns) &&
+        token_bucket_take(&state->replies, state->now_ns)) {
         (void)send_to_member(state, &message, target);
     }
 }

@@ -18,10 +18,11 @@ struct tree_requester {
 
 enum { TREE_FINISHED_KEYS = 16 };
 
-/* The latest requests that this node has carried out. If its DONE is lost, the request is repeated,
+/* The latest requests that this node has worked on. If its answer is lost, the request is repeated,
  * and need not be carried out again. Start with all zero. */
 struct tree_finished {
     uint64_t keys[TREE_FINISHED_KEYS];
+    bool are_done[TREE_FINISHED_KEYS]; /* or else declined */
     uint32_t next;
 };
 
@@ -31,10 +32,12 @@ struct tree_requester tree_requester_of(const struct node_state *state,
 /* An answer that cannot be sent counts as lost. */
 void tree_answer(const struct node_state *state, const struct tree_requester *requester,
                  enum tree_kind kind);
-/* Answers DONE, and remembers that. */
+/* Answers DONE or DECLINED, and remembers that. */
 void tree_finish(struct tree_finished *finished, const struct node_state *state,
-                 const struct tree_requester *requester);
-bool tree_has_finished(const struct tree_finished *finished, uint64_t key);
+                 const struct tree_requester *requester, enum tree_kind kind);
+/* Repeats the answer to a request that has been finished. Returns false if there is none. */
+bool tree_answer_again(const struct tree_finished *finished, const struct node_state *state,
+                       const struct tree_requester *requester, bool may_decline);
 
 /* The update that carries the record in this slot, which may be NO_SLOT. Returns false if there is
  * nothing that the tree could send. */

@@ -169,6 +169,36 @@ Test(updating, a_member_that_only_other_zones_reach_gets_and_sends_records) {
     heal_and_end();
 }
 
+/* Every request is overdue before its answer arrives. Bypassing each of them at full speed would
+ * take over a thousand packets per member. */
+Test(updating, a_sudden_delay_causes_no_storm) {
+    enum { HOSTS = 60 };
+    form(HOSTS, ZONES, 1);
+    stage_act(&stage, SIM_DELAY, 0, HOSTS, 0, 100 * STAGE_MS);
+    update(7);
+    stage_run(&stage, 3 * STAGE_SECOND);
+    cr_assert_eq(lacking(7), 0);
+    cr_assert_leq(stage.tally.packets[MESSAGE_TREE], 100 * HOSTS);
+    heal_and_end();
+}
+
+Test(updating, members_that_cannot_keep_up_gossip_their_records) {
+    enum { HOSTS = 30 };
+    form(HOSTS, ZONES, 1);
+    stage_act(&stage, SIM_SLOW, 0, HOSTS, 0, 6 * STAGE_MS);
+    for (uint32_t i = 0; i < 300; i++) {
+        for (uint32_t host = 0; host < HOSTS; host++) {
+            membership_backlog(sim_gossip(stage.sim, host)->membership, true);
+        }
+        update(i % HOSTS);
+        stage_run(&stage, 10 * STAGE_MS);
+    }
+    stage_run(&stage, 3 * STAGE_SECOND);
+    cr_assert_eq(stage.tally.packets[MESSAGE_TREE], 0);
+    cr_assert_eq(stage.tally.changes[HENGE_SUSPECT], 0);
+    heal_and_end();
+}
+
 Test(updating, a_slow_member_is_not_mistaken_for_a_queue) {
     form(30, ZONES, 1);
     stage_act(&stage, SIM_DELAY, 1, 1, 0, 80 * STAGE_MS);
