@@ -98,12 +98,12 @@ Test(measures, an_update_reaches_all_others) {
     cr_expect_gt(figures->update_bytes, 19 * 40);
 }
 
-enum { GOSSIPING_BURST = 24 }; /* too small for the tree */
+enum { DEFAULT_BURST = 32, GOSSIPING_BURST = 24 /* too small for the tree */ };
 
 static double update_bytes_with(int burst, const char *faults) {
     char text[256];
     snprintf(text, sizeof(text),
-             "nodes 20\nset gossip.burst %d\nduration 40\nat 10 mark\nat 20 metadata 4\n%s\n",
+             "nodes 20\nset gossip.burst %d\nduration 45\nat 10 mark\nat 20 metadata 4\n%s\n",
              burst, faults);
     run(text);
     reading_close();
@@ -111,7 +111,7 @@ static double update_bytes_with(int burst, const char *faults) {
 }
 
 Test(measures, an_update_on_the_tree_costs_a_request_and_an_answer_per_member) {
-    const double bytes = update_bytes_with(32, "");
+    const double bytes = update_bytes_with(DEFAULT_BURST, "");
     cr_expect_gt(bytes, 19 * 2 * (SIM_PACKET_OVERHEAD + 40));
     cr_expect_lt(bytes, update_bytes_with(GOSSIPING_BURST, "") / 3);
 }
@@ -119,19 +119,33 @@ Test(measures, an_update_on_the_tree_costs_a_request_and_an_answer_per_member) {
 /* The margin is for chance, and for the member that is missing. */
 Test(measures, other_gossip_is_no_traffic_of_an_update) {
     static const char *const faults[] = {
-        "at 11 crash 7",             /* before the update */
-        "at 19 crash 7",             /* in the same packets */
-        "at 25 crash 7",             /* after it */
-        "at 25 restart 7 after 1",   /* gets the updated record with the whole table */
-        "at 25 pause 4 for 3",       /* the origin refutes with that record */
-        "at 25 broadcast 7 100",     /* uses the same channel */
+        "at 11 crash 7",           /* before the update */
+        "at 25 crash 7",           /* after it */
+        "at 25 restart 7 after 1", /* gets the updated record with the whole table */
+        "at 25 pause 4 for 3",     /* the origin refutes with that record */
+        "at 25 broadcast 7 100",   /* uses the same channel */
+        "at 21 pause 5..9 for 20", /* they are declared dead, and return with new records */
+        "at 21 cut last 5 from not last 5 for 20",
         "at 9.999 metadata 10..19"}; /* still in flight at the mark */
-    const double alone = update_bytes_with(GOSSIPING_BURST, "");
-    for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
-        cr_expect_float_eq(update_bytes_with(GOSSIPING_BURST, faults[i]) / alone, 1, 0.15,
-                           "%s: %llu, not %.0f", faults[i],
-                           (unsigned long long)result.figures.update_bytes, alone);
+    static const int bursts[] = {DEFAULT_BURST, GOSSIPING_BURST};
+    for (size_t b = 0; b < sizeof(bursts) / sizeof(bursts[0]); b++) {
+        const double alone = update_bytes_with(bursts[b], "");
+        for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
+            cr_expect_float_eq(update_bytes_with(bursts[b], faults[i]) / alone, 1, 0.15,
+                               "burst %d, %s: %llu, not %.0f", bursts[b], faults[i],
+                               (unsigned long long)result.figures.update_bytes, alone);
+        }
     }
+}
+
+/* Gossip about the crash shares packets with the update. The tree instead sends the update itself
+ * to the silent member again, also through relays, and that is part of its cost. */
+Test(measures, a_fresh_crash_adds_only_repeats_of_the_update) {
+    const char *crash = "at 19 crash 7";
+    cr_expect_float_eq(update_bytes_with(GOSSIPING_BURST, crash) /
+                           update_bytes_with(GOSSIPING_BURST, ""),
+                       1, 0.15);
+    cr_expect_gt(update_bytes_with(DEFAULT_BURST, crash), update_bytes_with(DEFAULT_BURST, ""));
 }
 
 Test(measures, a_node_that_starts_later_does_not_prolong_a_detection) {

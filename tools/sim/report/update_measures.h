@@ -2,8 +2,8 @@
  * of measures.h, and starts at the same mark.
  *
  * Gossip about crashes, joins and refutations uses the same messages, and often the same datagram.
- * So a datagram counts with the size that it would have without those. The tree's
- * acknowledgments all count. */
+ * So a datagram counts with the size that it would have without those. The tree's answers and
+ * checks count if they belong to a request that carried a measured update. */
 #ifndef TOOLS_SIM_REPORT_UPDATE_MEASURES_H
 #define TOOLS_SIM_REPORT_UPDATE_MEASURES_H
 
