@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The charts of `henge bench cluster`, and how its sweeps run in parallel and resume."""
 import json
+import resource
 import signal
 import subprocess
 import unittest
@@ -148,6 +149,29 @@ class Resume(Simulations):
         self.assertEqual(outcomes("s.json"), outcomes("whole.json"))
         self.assertEqual(load("s.json")["runs"][1], saved["runs"][1])
         self.assertEqual(list(Path().glob("s.json.*")), [])
+
+    def test_a_failed_write_through_a_link_keeps_the_results(self):
+        def limit_files():
+            signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+            resource.setrlimit(resource.RLIMIT_FSIZE, (len(before), len(before)))
+
+        Path("runs").mkdir()
+        Path("runs/latest.json").symlink_to("1.json")  # which does not exist yet
+        Path("s.json").symlink_to("runs/latest.json")
+        self.bench(f"{SWEEP} --output s.json --resume")
+        before = Path("runs/1.json").read_bytes()
+        more = f"{SWEEP} --repeat 2 --output s.json --resume"
+        self.assertIn("cannot write runs/1.json", self.bench(more, 1, preexec_fn=limit_files))
+        self.assertEqual(Path("runs/1.json").read_bytes(), before)
+        self.bench(more)
+        self.assertEqual(len(load("runs/1.json")["runs"]), 4)
+        self.assertTrue(Path("s.json").is_symlink() and Path("runs/latest.json").is_symlink())
+
+    def test_a_link_to_a_descriptor_is_written_through(self):
+        self.bench(f"{SWEEP} --output s.json")
+        with open("out.csv", "w+") as out:
+            self.bench(f"--read s.json --csv /dev/fd/{out.fileno()}", pass_fds=[out.fileno()])
+            self.assertIn("gossip.fanout", out.read())
 
     def assert_refused(self, arguments, message, code=1):
         before = Path("s.json").read_bytes()

@@ -7,18 +7,23 @@
 #include "bench/cluster/results/selection.h"
 #include "bench/common/report.h"
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <unistd.h>
 
-enum { SIBLING_BYTES = PATH_MAX + 32 };
+enum { SIBLING_BYTES = PATH_MAX + 32, LINKS_MAX = 40 };
 
 static struct {
     bool is_replaced;           /* by this command */
     char backup[SIBLING_BYTES]; /* of what it held before, or "" */
 } files[FORMATS];
+
+static char targets[FORMATS][PATH_MAX]; /* the paths, after following symbolic links */
 
 static void document_write(FILE *out, const struct results *results) {
     report_write_json(out, results->document);
@@ -78,20 +83,50 @@ static bool conflicts_check(int format) {
            request_error("%s is also an input; choose another name for the output", path);
 }
 
+/* Replaces the path of a symbolic link with that of its target, which need not exist. A link in
+ * /proc stays, because it stands for an open descriptor, as behind /dev/stdout. */
+static bool link_follow(char path[PATH_MAX]) {
+    char target[PATH_MAX];
+    struct statfs filesystem;
+    const int link = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    if (link < 0) {
+        return false;
+    }
+    const bool is_ordinary =
+        fstatfs(link, &filesystem) == 0 && filesystem.f_type != PROC_SUPER_MAGIC;
+    const ssize_t bytes = is_ordinary ? readlinkat(link, "", target, sizeof(target) - 1) : -1;
+    close(link);
+    if (bytes <= 0) {
+        return false;
+    }
+    target[bytes] = '\0';
+    const char *slash = strrchr(path, '/');
+    const size_t kept = target[0] != '/' && slash != NULL ? (size_t)(slash + 1 - path) : 0;
+    if (kept + (size_t)bytes >= PATH_MAX) {
+        return false;
+    }
+    memcpy(path + kept, target, (size_t)bytes + 1);
+    return true;
+}
+
 static bool path_check(int format) {
     const char *path = results_request.paths[format];
+    char *target = targets[format];
     struct stat status;
+    snprintf(target, PATH_MAX, "%s", path);
+    for (int links = 0; links < LINKS_MAX && link_follow(target); links++) {
+    }
     /* Opening and closing a named pipe would make its reader exit. */
     if (is_stream(path)) {
         return access(path, W_OK) == 0 || cannot_write(path);
     }
-    const bool is_new = lstat(path, &status) != 0;
+    const bool is_new = lstat(target, &status) != 0;
     FILE *file = fopen(path, "ae");
     if (file == NULL || fclose(file) != 0) {
         return cannot_write(path);
     }
     const bool is_distinct = conflicts_check(format);
-    return (!is_new || unlink(path) == 0 || cannot_write(path)) && is_distinct;
+    return (!is_new || unlink(target) == 0 || cannot_write(path)) && is_distinct;
 }
 
 bool output_prepare(void) {
@@ -170,13 +205,28 @@ static bool file_write(FILE *out, int format, const struct results *results) {
     return fclose(out) == 0 && is_written;
 }
 
-/* A device, a link, a mount point or a file in a read-only directory is written in place. */
-static bool file_replace(const char *path, int format, const struct results *results) {
+/* Whether the error means that a file can never be created next to the output or renamed over it.
+ * After any other, such as a full disk, writing in place would destroy the previous results. */
+static bool is_irreplaceable(int error) {
+    return error == EACCES || error == EPERM || error == EROFS || error == EBUSY ||
+           error == EXDEV || error == ENAMETOOLONG;
+}
+
+/* A device, a descriptor, a mount point or a file in a read-only directory is written in place. */
+static bool file_replace(int format, const struct results *results) {
+    const char *path = targets[format];
     char temporary[SIBLING_BYTES];
     struct stat status;
     const bool exists = lstat(path, &status) == 0;
     snprintf(temporary, sizeof(temporary), "%s.%d.tmp", path, (int)getpid());
-    FILE *out = !exists || S_ISREG(status.st_mode) ? fopen(temporary, "wxe") : NULL;
+    FILE *out = NULL;
+    if (!exists || S_ISREG(status.st_mode)) {
+        (void)unlink(temporary); /* a killed run in a container may have had the same PID */
+        out = fopen(temporary, "wxe");
+        if (out == NULL && !is_irreplaceable(errno)) {
+            return cannot_write(path);
+        }
+    }
     if (out != NULL) {
         if (exists) {
             (void)fchmod(fileno(out), status.st_mode & ACCESSPERMS);
@@ -191,8 +241,9 @@ static bool file_replace(const char *path, int format, const struct results *res
         if (is_written && rename(temporary, path) == 0) {
             return true;
         }
+        const bool may_overwrite = is_written && (is_irreplaceable(errno) || cannot_write(path));
         unlink(temporary);
-        if (!is_written) {
+        if (!may_overwrite) {
             return false;
         }
     }
@@ -206,7 +257,7 @@ static bool files_save(const struct results *results, bool is_final) {
         /* A misspelled --metric must not replace a chart with an empty one. */
         const bool is_empty = format == FORMAT_SVG && results_unmatched(results) != NULL;
         if (path != NULL && !is_empty && (is_final || !is_stream(path))) {
-            is_saved &= file_replace(path, format, results);
+            is_saved &= file_replace(format, results);
         }
     }
     return is_saved;
