@@ -100,6 +100,8 @@ def check(browser, cluster):
         advice = "n3 is down, so restart or evict it before you change any weights"
         until("no advice to even out the zones", lambda: advice in browser.text("balance"))
         until("the same in the command", lambda: advice in " ".join(henge("-s", cluster + "/n1.sock", "status").split()))
+        henge("-s", cluster + "/n1.sock", "evict", "n3", "--yes")
+        until("advice without the evicted member", lambda: "equal total weight" in browser.text("balance"))
     assert not browser.run("return document.getElementById('load').checkVisibility()"), "there is no storage"
     assert browser.run("return document.title") == "n1 · henge", "markup in metadata was run"
 

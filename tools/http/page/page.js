@@ -5,6 +5,7 @@
 'use strict';
 
 const PERIOD_MS = 2000;
+const LISTS_MS = 5 * PERIOD_MS; // the most that a large list may lag
 const ANSWER_MS = 10000; // without an answer for so long the page says so
 const OWNERS = 3;
 const EVENTS_SHOWN = 100;
@@ -17,7 +18,7 @@ const IMPAIRED_SHOWN = 10;
 const ROLL_CALL_POLL_MS = 100;
 const $ = id => document.getElementById(id);
 
-const seen = { members: [], ringMembers: [], shares: new Map(), replicas: new Map(), loads: new Map(), history: null, zones: [], circle: null, view: '', ring: '', at: 0, owners: OWNERS,
+const seen = { members: [], ringMembers: [], shares: new Map(), replicas: new Map(), loads: new Map(), history: null, zones: [], circle: null, view: '', ring: '', at: 0, report: null, owners: OWNERS,
   nextReplicas: null, topology: null, rosterRing: '', events: null, former: [], load: null, moves: [],
   nowMs: 0 }; // the daemon's clock at its last answer
 let refreshed = null; // when the whole page was last up to date: { ms } by that clock, and { at } by a monotonic one
@@ -454,24 +455,33 @@ async function eventsRefresh(isManaged) {
 
 // ---- the loop ----
 
-async function listsRefresh(info) {
+// The loads and their advice depend on the rings and on who is down, but also on metadata, such as the stores'
+// replicas. They are costly in a large cluster, so a change of only the view is followed less promptly.
+async function ringRefresh(info) {
   const version = `${info.ring_fingerprint} ${info.topology?.epoch}`; // a failover leaves the ring as it is
-  if (version !== seen.ring) {
-    const [ring, circle] = await Promise.all([get('/api/ring'), get('/api/circle')]);
-    seen.shares = new Map(ring.members.map(member => [member.name, member.primary_share ?? member.share]));
-    seen.replicas = new Map(ring.members.map(member => [member.name, member.replica_share]));
-    seen.loads = new Map(ring.members.map(member => [member.name, member]));
-    seen.nextReplicas = ring.next_replica_shares && new Map(Object.entries(ring.next_replica_shares));
-    seen.ringMembers = ring.members; // may include down members that are no longer listed
-    seen.circle = circle;
-    balanceDraw(ring);
-    seen.ring = version;
-    seen.view = '';
-  }
+  const inputs = [version, info.members_down, info.ring_pending].join();
+  const last = seen.report;
+  if (inputs === last?.inputs && (info.view_number === last.view || performance.now() - last.at < LISTS_MS)) return;
+  const [ring, circle] = await Promise.all([get('/api/ring'), version === seen.ring ? seen.circle : get('/api/circle')]);
+  seen.shares = new Map(ring.members.map(member => [member.name, member.primary_share ?? member.share]));
+  seen.replicas = new Map(ring.members.map(member => [member.name, member.replica_share]));
+  seen.loads = new Map(ring.members.map(member => [member.name, member]));
+  seen.nextReplicas = ring.next_replica_shares && new Map(Object.entries(ring.next_replica_shares));
+  seen.ringMembers = ring.members; // may include down members that are no longer listed
+  seen.circle = circle;
+  balanceDraw(ring);
+  seen.ring = version;
+  // The daemon's list of dead members may lag behind their count, so new inputs are read twice.
+  seen.report = { inputs, view: inputs === last?.inputs ? info.view_number : null, at: performance.now() };
+  seen.view = '';
+}
+
+async function listsRefresh(info) {
+  await ringRefresh(info);
   const isRestless = info.agreement_permille < 1000 || info.ring_pending;
   // A suspicion, an eviction or a broken link may leave the view's number as it is.
   const view = [info.view_number, info.members_suspect, info.members_down, ...info.conditions.map(condition => condition.name)].join();
-  if (view !== seen.view || isRestless || performance.now() - seen.at > 5 * PERIOD_MS) {
+  if (view !== seen.view || isRestless || performance.now() - seen.at > LISTS_MS) {
     const reply = await get('/api/members');
     seen.members = reply.members;
     seen.zones = [...new Set([...seen.members, ...seen.ringMembers].map(member => member.zone))].sort();
@@ -511,6 +521,7 @@ async function refresh() {
     staleDraw(null, false);
   } catch (error) {
     staleDraw(error, info === null);
+    seen.report = null; // a restarted daemon numbers its views from the beginning
     seen.view = '';
   }
   setTimeout(refresh, document.hidden ? 5 * PERIOD_MS : PERIOD_MS);
