@@ -115,6 +115,14 @@ def check_join(browser, watcher, joiner):
     assert browser.text("moves") == ""
 
 
+def check_replicas(browser):
+    """The store's three replicas decide how many owners a key has, whatever the page's default."""
+    browser.run(r"""const plainGet = get;
+        get = path => plainGet(path.replace(/&count=\d+/, '&count=1'))""")
+    browser.type("key", "key1")
+    expect(r"(?s)1\. .*2\. .*3\. ", browser.text, "owners")
+
+
 def check_health(browser, member):
     member.command("set-health", "failing")
     expect(r"^ALIVE, failing \[bad\]", status_of, browser, member.name)
@@ -235,6 +243,7 @@ def check_store(browser, program, directory):
         browser.run_on_every_page(WRONG_CLOCK)
         browser.open(first.url)
         browser.resize(1280, 900)
+        check_replicas(browser)
         check_join(browser, first, fourth)
         check_crash_and_drain(browser, first, third, fourth)
         check_health(browser, second)

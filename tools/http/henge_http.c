@@ -124,6 +124,8 @@ static enum MHD_Result request_answer(void *context, struct MHD_Connection *conn
             .members = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "members"),
             .zones = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "zones"),
             .ticket = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "ticket"),
+            .all_replicas =
+                MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "all_replicas"),
             .count = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "count")};
         answer = site_answer(context, path, &query);
     }

@@ -163,6 +163,8 @@ static struct answer lookup_answer(const struct site *site, const struct query *
     }
     json_put(request, "key", key);
     count_put(request, query);
+    json_put_bool(request, "all_replicas",
+                  query->all_replicas != NULL && strcmp(query->all_replicas, "yes") == 0);
     json_put_bool(request, "explain", true);
     return pass_on(site, request);
 }

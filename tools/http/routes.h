@@ -8,6 +8,7 @@
  *     /api/load                               with history: replication/admin/load/load_survey.h
  *     /api/events?count=N                     the last events; without a count, all that are kept
  *     /api/lookup?key=K&count=N               as `henge lookup K -n N --explain --json`
+ *         &all_replicas=yes                   a topology's or a store's replicas replace N
  *     /api/circle                             the ring as a picture: circle.h
  *     /api/history                            the last hour: history.h
  *     /metrics                                Prometheus text
@@ -29,7 +30,7 @@ struct site {
 
 struct query {
     const char *key;                      /* NULL: not given */
-    const char *count;                    /* the same */
+    const char *count, *all_replicas;     /* the same */
     const char *include, *exclude;        /* the same; conditions for /readyz */
     const char *members, *zones, *ticket; /* the same; for ok-to-stop */
 };

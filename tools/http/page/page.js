@@ -7,7 +7,7 @@
 const PERIOD_MS = 2000;
 const LISTS_MS = 5 * PERIOD_MS; // the most that a large list may lag
 const ANSWER_MS = 10000; // without an answer for so long the page says so
-const OWNERS = 3;
+const OWNERS = 3; // of a key, unless a store or a topology has a number of replicas
 const EVENTS_SHOWN = 100;
 const EVENTS_KEPT = 1024; // by the server
 const KEY_BYTES_MAX = 2048; // escaped, it must fit in the server's buffer for a request
@@ -18,7 +18,7 @@ const IMPAIRED_SHOWN = 10;
 const ROLL_CALL_POLL_MS = 100;
 const $ = id => document.getElementById(id);
 
-const seen = { members: [], ringMembers: [], shares: new Map(), replicas: new Map(), loads: new Map(), history: null, zones: [], circle: null, view: '', ring: '', at: 0, report: null, owners: OWNERS,
+const seen = { members: [], ringMembers: [], shares: new Map(), replicas: new Map(), loads: new Map(), history: null, zones: [], circle: null, view: '', ring: '', at: 0, report: null,
   nextReplicas: null, topology: null, rosterRing: '', events: null, former: [], load: null, moves: [],
   nowMs: 0 }; // the daemon's clock at its last answer
 let refreshed = null; // when the whole page was last up to date: { ms } by that clock, and { at } by a monotonic one
@@ -144,7 +144,7 @@ function ownerDraw(owner, label, roles) {
 async function ownersGet(key) {
   const bytes = new TextEncoder().encode(key).length;
   if (bytes > KEY_BYTES_MAX) throw new Error(`this key has ${bytes} bytes, and the page accepts ${KEY_BYTES_MAX}; use 'henge lookup'`);
-  return key === '' ? null : get(`/api/lookup?key=${encodeURIComponent(key.toWellFormed())}&count=${seen.owners}`);
+  return key === '' ? null : get(`/api/lookup?key=${encodeURIComponent(key.toWellFormed())}&count=${OWNERS}&all_replicas=yes`);
 }
 
 // Every refresh repeats it, because an owner can fail or return while the ring stays as it is.
@@ -270,7 +270,6 @@ function changeDraw(change) {
 
 function topologyDraw(topology, conditions) {
   $('managed').hidden = !topology;
-  seen.owners = topology?.replicas || OWNERS;
   if (!topology) return;
   const { down, store } = topology;
   $('stop').hidden = $('past').hidden = !topology.is_managed;
