@@ -69,6 +69,14 @@ class Charts(Simulations):
         self.assertAlmostEqual((x[2] - x[1]) / (x[1] - x[0]), (8 - 4) / (4 - 2), 1)
         self.assertAlmostEqual((y[2] - y[1]) / (y[1] - y[0]), (15 - 30) / (30 - 60), 1)
 
+    def test_points_without_a_result_are_named(self):
+        save("s.json", [run_with(fanout, {LATENCY: 60} | ({TRAFFIC: 9} if fanout == 1 else {}))
+                        for fanout in range(1, 8)])
+        for metrics in "latency --metric traffic", "traffic":
+            self.bench(f"--read s.json --svg s.svg --metric {metrics}")
+            self.assertRegex(" ".join(texts("s.svg")),
+                             r"Not shown, .*: gossip fanout 2; .* fanout 5; and 2 more\.")
+
     def test_a_wrong_metric_keeps_the_previous_chart(self):
         self.save_tradeoff()
         Path("s.svg").write_text("previous")

@@ -108,22 +108,21 @@ static double *percentiles_pool(const json_t *runs, const char *name, size_t *co
 
 /* A distribution's name ends with its unit, as in "Update propagation (ms)". */
 static struct plot distribution_begin(FILE *out, const struct results *results, const char *name,
-                                      const json_t *legend) {
+                                      const json_t *legend, json_t *footnotes) {
     const char *unit = strstr(name, " (") != NULL ? strstr(name, " (") : strchr(name, '\0');
     char title[LABEL_BYTES], x_title[LABEL_BYTES];
     snprintf(title, sizeof(title), "%.*s", (int)(unit - name), name);
     snprintf(x_title, sizeof(x_title), "Time since the change%s", unit);
-    return figure_begin(
-        out, results,
-        &(struct figure){.title = title,
-                         .x_title = x_title,
-                         .y_title = "Nodes that have seen it (%)",
-                         .legend = legend,
-                         .footnotes = json_pack("[s]", "Pooled over all changes and runs.")});
+    return figure_begin(out, results,
+                        &(struct figure){.title = title,
+                                         .x_title = x_title,
+                                         .y_title = "Nodes that have seen it (%)",
+                                         .legend = legend,
+                                         .footnotes = footnotes});
 }
 
 void curves_write_distribution(FILE *out, const struct results *results, const char *name) {
-    json_t *legend = json_array(), *runs;
+    json_t *legend = json_array(), *missing = json_array(), *runs;
     char text[LABEL_BYTES];
     const char *label;
     size_t count, curve = 0;
@@ -133,10 +132,14 @@ void curves_write_distribution(FILE *out, const struct results *results, const c
         if (count > 1) {
             most = fmax(most, values[count - 1]);
             json_append_text(legend, phrase_legend(results, json_array_get(runs, 0), NULL, text));
+        } else {
+            json_array_append(missing, json_array_get(runs, 0));
         }
         free(values);
     }
-    struct plot plot = distribution_begin(out, results, name, legend);
+    json_t *footnotes = json_pack("[s]", "Pooled over all changes and runs.");
+    figure_note_missing(footnotes, results, missing);
+    struct plot plot = distribution_begin(out, results, name, legend, footnotes);
     plot.x_high = most * 1.05;
     plot.y_high = 100;
     plot_y_axis(&plot);

@@ -231,14 +231,38 @@ const char *figure_title(const char *y_name, const char *x_name, char text[LABEL
     return text;
 }
 
+void figure_note_missing(json_t *footnotes, const struct results *results, json_t *missing) {
+    enum { NAMED_MAX = 4 };
+    const size_t count = json_array_size(missing);
+    char names[NAMED_MAX * (LABEL_BYTES + 2)] = "", text[LABEL_BYTES];
+    for (size_t i = 0; i < count && i < NAMED_MAX; i++) {
+        const size_t used = strlen(names);
+        snprintf(names + used, sizeof(names) - used, "%s%s", i > 0 ? "; " : "",
+                 phrase_legend(results, json_array_get(missing, i), NULL, text));
+    }
+    text[0] = '\0';
+    if (count > NAMED_MAX) {
+        snprintf(text, sizeof(text), "; and %zu more", count - NAMED_MAX);
+    }
+    if (count > 0) {
+        json_array_append_new(
+            footnotes, json_sprintf("Not shown, because a result is missing: %s%s.", names, text));
+    }
+    json_decref(missing);
+}
+
 json_t *figure_footnotes(const struct results *results, const json_t *metric, const json_t *other) {
     bool is_limited = false, is_suspended = false;
     size_t fewest = SIZE_MAX, most = 0;
-    json_t *notes = json_array(), *runs;
+    json_t *notes = json_array(), *missing = json_array(), *runs;
     const char *label;
     json_object_foreach(results->points, label, runs) {
         const struct summary one = summary_of(runs, metric);
         const struct summary two = other != NULL ? summary_of(runs, other) : one;
+        if (one.count == 0 || two.count == 0) {
+            json_array_append(missing, json_array_get(runs, 0));
+            continue;
+        }
         is_limited |= one.is_cpu_limited || two.is_cpu_limited;
         is_suspended |= one.is_suspended || two.is_suspended;
         fewest = one.count > 0 && one.count < fewest ? one.count : fewest;
@@ -256,6 +280,7 @@ json_t *figure_footnotes(const struct results *results, const json_t *metric, co
                                                   is_suspended && is_limited ? " or " : "",
                                                   is_limited ? "limited by the CPUs" : ""));
     }
+    figure_note_missing(notes, results, missing);
     return notes;
 }
 

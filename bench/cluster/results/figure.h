@@ -54,6 +54,9 @@ struct plot figure_begin(FILE *out, const struct results *results, const struct 
 const char *figure_title(const char *y_name, const char *x_name, char text[LABEL_BYTES]);
 /* A new array that explains the marks of these metrics, of which the second may be NULL. */
 json_t *figure_footnotes(const struct results *results, const json_t *metric, const json_t *other);
+/* Names the points that a chart cannot draw, if any. Takes ownership of `missing`, which has the
+ * first run of each. */
+void figure_note_missing(json_t *footnotes, const struct results *results, json_t *missing);
 /* Draws a median with its range. `x` has a range only if it is a measure too. */
 void figure_mark(const struct plot *plot, size_t curve, struct summary x, struct summary y);
 
