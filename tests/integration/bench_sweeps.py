@@ -69,6 +69,12 @@ class Charts(Simulations):
         self.assertAlmostEqual((x[2] - x[1]) / (x[1] - x[0]), (8 - 4) / (4 - 2), 1)
         self.assertAlmostEqual((y[2] - y[1]) / (y[1] - y[0]), (15 - 30) / (30 - 60), 1)
 
+    def test_a_vague_metric_leaves_a_result_to_the_one_that_names_it(self):
+        save("s.json", [run_with(fanout, {TRAFFIC: fanout, "scenario: bytes_per_node_s.mean": 7})
+                        for fanout in (2, 4)])
+        self.bench("--read s.json --svg s.svg --metric traffic --metric update_bytes")
+        self.assertEqual(title("s.svg"), "Traffic per node vs. traffic per update")
+
     def test_points_without_a_result_are_named(self):
         save("s.json", [run_with(fanout, {LATENCY: 60} | ({TRAFFIC: 9} if fanout == 1 else {}))
                         for fanout in range(1, 8)])
@@ -81,6 +87,7 @@ class Charts(Simulations):
         self.save_tradeoff()
         Path("s.svg").write_text("previous")
         for metrics, code, message in (("latency --metric trafic", 1, "no result has 'trafic'"),
+                                       ("latency --metric p99", 1, "the same result"),
                                        ("a --metric b --metric c", 2, "use --html")):
             printed = self.bench(f"--read s.json --svg s.svg --metric {metrics}", code)
             self.assertIn(message, printed)

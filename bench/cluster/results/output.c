@@ -250,13 +250,20 @@ static bool file_replace(int format, const struct results *results) {
     return file_write(fopen(path, "we"), format, results) || cannot_write(path);
 }
 
+static bool lacks_second_metric(const struct results *results) {
+    const json_t *metrics[2];
+    return results_request.paths[FORMAT_SVG] != NULL &&
+           json_array_size(results_request.metrics) == 2 && results_charted(results, metrics) < 2;
+}
+
 static bool files_save(const struct results *results, bool is_final) {
     bool is_saved = true;
     for (int format = 0; format < FORMATS; format++) {
         const char *path = results_request.paths[format];
-        /* A misspelled --metric must not replace a chart with an empty one. */
-        const bool is_empty = format == FORMAT_SVG && results_unmatched(results) != NULL;
-        if (path != NULL && !is_empty && (is_final || !is_stream(path))) {
+        /* A misspelled --metric must not replace a chart with an empty or a different one. */
+        const bool is_wrong = format == FORMAT_SVG &&
+                              (results_unmatched(results) != NULL || lacks_second_metric(results));
+        if (path != NULL && !is_wrong && (is_final || !is_stream(path))) {
             is_saved &= file_replace(format, results);
         }
     }
@@ -269,9 +276,13 @@ bool output_save(const struct results *results) {
 
 static bool metric_check(const struct results *results) {
     const char *unmatched = results_unmatched(results);
-    return unmatched == NULL ||
-           request_error("--metric: no result has '%s' in its name or label; --all lists them",
-                         unmatched);
+    if (unmatched != NULL) {
+        return request_error("--metric: no result has '%s' in its name or label; --all lists them",
+                             unmatched);
+    }
+    return !lacks_second_metric(results) ||
+           request_error(
+               "--metric: both select the same result, but --svg plots one against another; --all lists them");
 }
 
 bool output_finish(const struct results *results) {

@@ -239,8 +239,16 @@ size_t results_charted(const struct results *results, const json_t *metrics_out[
         json_decref(main_results);
     }
     if (metrics_out[0] != NULL && json_array_size(texts) == 2) {
-        metrics_out[1] =
-            metric_meant(results, json_string_value(json_array_get(texts, 1)), metrics_out[0]);
+        const char *second = json_string_value(json_array_get(texts, 1));
+        metrics_out[1] = metric_meant(results, second, metrics_out[0]);
+        /* If the second text selects only the first one's choice, that has to choose again. */
+        const json_t *other =
+            metric_meant(results, json_string_value(json_array_get(texts, 0)), metrics_out[0]);
+        if (metrics_out[1] == NULL && other != NULL &&
+            metric_meant(results, second, NULL) != NULL) {
+            metrics_out[1] = metrics_out[0];
+            metrics_out[0] = other;
+        }
     }
     return (size_t)(metrics_out[0] != NULL) + (metrics_out[1] != NULL);
 }
