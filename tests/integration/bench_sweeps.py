@@ -83,6 +83,12 @@ class Charts(Simulations):
             self.assertRegex(" ".join(texts("s.svg")),
                              r"Not shown, .*: gossip fanout 2; .* fanout 5; and 2 more\.")
 
+    def test_characters_that_xml_forbids_are_replaced(self):
+        save("s.json", [run_with(fanout, {LATENCY: 60}, version="a\ufffeb\uffffc")
+                        for fanout in (2, 4)])
+        self.bench("--read s.json --svg s.svg")
+        self.assertIn("henge a?b?c", texts("s.svg"))
+
     def test_a_wrong_metric_keeps_the_previous_chart(self):
         self.save_tradeoff()
         Path("s.svg").write_text("previous")

@@ -16,6 +16,9 @@ void markup_escape(FILE *out, const char *text) {
         for (const char *at = clean; *at != '\0'; at++) {
             if (strchr("<>&\"'", *at) != NULL) {
                 fprintf(out, "&#%d;", *at);
+            } else if (strncmp(at, "\xef\xbf\xbe", 3) == 0 || strncmp(at, "\xef\xbf\xbf", 3) == 0) {
+                fputc('?', out); /* XML allows neither U+FFFE nor U+FFFF */
+                at += 2;
             } else {
                 fputc(*at, out);
             }
