@@ -1,6 +1,5 @@
 /* move_survey.c - see move_survey.h. */
 #include "admin/requests/move_survey.h"
-#include "admin/common/clock.h"
 #include "admin/common/json_tools.h"
 #include "admin/common/quantities.h"
 #include "admin/requests/member_stores.h"
@@ -9,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { MOVES_MAX = 8, ANSWER_MS = 1500, SHARED_MS = 1000, TEXT_BYTES = 768 };
+enum { MOVES_MAX = 8, ANSWER_MS = 1500, SHARED_MS = 1000, KEPT_MS = 5000, TEXT_BYTES = 768 };
 
 json_t *move_report_json(struct henge_node *node) {
     struct henge_stats stats = {.size_bytes = sizeof(stats)};
@@ -28,6 +27,12 @@ json_t *move_report_json(struct henge_node *node) {
     json_put_u64(report, "bytes_per_s", stats.transfers_bytes_per_s);
     json_put_bool(report, "is_paused", stats.transfers_is_paused != 0);
     return report;
+}
+
+/* Returns NULL if the member has not answered recently. */
+static const json_t *latest_reply(const struct move_survey *survey, const char *name) {
+    const json_t *reply = json_object_get(survey->remote.replies, name);
+    return reply != NULL ? reply : json_object_get(json_object_get(survey->earlier, name), "reply");
 }
 
 /* Returns [{"name","movement"}]. A joiner counts even before it has opened its store. */
@@ -71,14 +76,40 @@ static bool has_replies(const struct move_survey *survey, const json_t *moves) {
     return true;
 }
 
+static void round_end(struct move_survey *survey) {
+    const char *name;
+    json_t *reply;
+    survey->earlier = survey->earlier != NULL ? survey->earlier : json_object();
+    json_object_foreach(survey->remote.replies, name, reply) {
+        json_put(survey->earlier, name,
+                 json_pack("{sO sI}", "reply", reply, "at_ms", (json_int_t)survey->answered_ms));
+    }
+    json_decref(survey->remote.replies);
+    survey->remote.replies = NULL;
+}
+
+static void replies_expire(struct move_survey *survey, uint64_t now_ms) {
+    const char *name;
+    json_t *entry;
+    void *next;
+    if (!is_asking(survey) && now_ms >= survey->answered_ms + SHARED_MS) {
+        round_end(survey);
+    }
+    json_object_foreach_safe(survey->earlier, next, name, entry) {
+        if (now_ms >= (uint64_t)json_number(entry, "at_ms", 0) + KEPT_MS) {
+            (void)json_object_del(survey->earlier, name);
+        }
+    }
+}
+
 static void round_begin(struct move_survey *survey, struct henge_node *node,
-                        struct henge_reader *reader, const json_t *moves) {
+                        struct henge_reader *reader, const json_t *moves, uint64_t now_ms) {
     json_t *request = json_pack("{ss}", "verb", "move report");
     size_t index;
     const json_t *move;
-    move_survey_close(survey);
+    round_end(survey);
     survey->remote = (struct remote){.node = node, .reader = reader, .replies = json_object()};
-    survey->expires_ms = clock_ms() + SHARED_MS;
+    survey->answered_ms = now_ms;
     json_array_foreach(survey->remote.replies != NULL ? moves : NULL, index, move) {
         const char *name = json_text(move, "name", "");
         json_put(survey->remote.replies, name,
@@ -112,7 +143,8 @@ static void move_describe(json_t *move, const json_t *report) {
 }
 
 void move_survey_amend(struct move_survey *survey, struct henge_node *node,
-                       struct henge_reader *reader, const json_t *request, json_t *reply) {
+                       struct henge_reader *reader, const json_t *request, json_t *reply,
+                       uint64_t now_ms) {
     uint64_t draining;
     size_t index;
     json_t *move;
@@ -125,11 +157,12 @@ void move_survey_amend(struct move_survey *survey, struct henge_node *node,
         json_decref(moves);
         return;
     }
-    if (!is_asking(survey) && (clock_ms() >= survey->expires_ms || !has_replies(survey, moves))) {
-        round_begin(survey, node, reader, moves);
+    replies_expire(survey, now_ms);
+    if (!is_asking(survey) && !has_replies(survey, moves)) {
+        round_begin(survey, node, reader, moves, now_ms);
     }
     json_array_foreach(moves, index, move) {
-        move_describe(move, json_object_get(survey->remote.replies, json_text(move, "name", "")));
+        move_describe(move, latest_reply(survey, json_text(move, "name", "")));
     }
     json_put_bool(reply, "transfers_is_pending", !has_replies(survey, moves));
     json_put(reply, "transfers_moves", moves);
@@ -138,12 +171,13 @@ void move_survey_amend(struct move_survey *survey, struct henge_node *node,
 void move_survey_turn(struct move_survey *survey, uint64_t now_ms) {
     if (is_asking(survey)) {
         remote_turn(&survey->remote, now_ms);
-        survey->expires_ms = now_ms + SHARED_MS;
+        survey->answered_ms = now_ms;
     }
 }
 
 void move_survey_close(struct move_survey *survey) {
     remote_close(&survey->remote);
     json_decref(survey->remote.replies);
+    json_decref(survey->earlier);
     *survey = (struct move_survey){};
 }

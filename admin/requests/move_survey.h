@@ -12,8 +12,9 @@
 
 /* All zero is idle. */
 struct move_survey {
-    struct remote remote; /* its `replies` are those of the last round */
-    uint64_t expires_ms;  /* of those */
+    struct remote remote; /* its `replies` are those of the current round */
+    uint64_t answered_ms; /* the time of those */
+    json_t *earlier;      /* by name, {"reply","at_ms"} of the rounds of the last few seconds */
 };
 
 /* Adds "transfers_members_draining" to the reply to `info`, if any member uses transfers. For a
@@ -22,9 +23,11 @@ struct move_survey {
  *     "transfers_moves":[{"name","movement","percent","text"}],"transfers_is_pending"
  *
  * "percent" is missing if the member has not reported it, and "text" then says why. While members
- * are being asked, the reply is pending, and the client repeats the request. */
+ * are being asked, the reply is pending, and has their earlier answers, if any. A client that
+ * repeats the request within a second gets the new ones. */
 void move_survey_amend(struct move_survey *survey, struct henge_node *node,
-                       struct henge_reader *reader, const json_t *request, json_t *reply);
+                       struct henge_reader *reader, const json_t *request, json_t *reply,
+                       uint64_t now_ms);
 
 /* Answers "move report": {"percent","activity","bytes_per_s","is_paused"}. */
 json_t *move_report_json(struct henge_node *node);

@@ -264,7 +264,7 @@ static void info_amend(struct henge_admin *admin, const json_t *request, json_t 
         return;
     }
     admin_hooks.amend_info(admin, request, reply);
-    move_survey_amend(&admin->moves, admin->node, admin->reader, request, reply);
+    move_survey_amend(&admin->moves, admin->node, admin->reader, request, reply, clock_ms());
     if (admin->application != NULL) {
         json_put_text(reply, "application", program_invocation_short_name);
         application_put_condition(admin->application, admin_hooks.standing(admin), reply);

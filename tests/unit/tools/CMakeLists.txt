@@ -33,6 +33,9 @@ henge_unit_test(test_henged_options TIER quick
 henge_unit_test(test_down_sample TIER quick
     SOURCES test_down_sample.c ${PROJECT_SOURCE_DIR}/admin/requests/down_sample.c
     LINK ring base)
+henge_unit_test(test_move_survey TIER quick
+    SOURCES test_move_survey.c ${PROJECT_SOURCE_DIR}/admin/requests/move_survey.c
+    LINK tools_common)
 henge_unit_test(test_ring_plan TIER quick
     SOURCES test_ring_plan.c
     LINK ring_plan tools_common config ring base)
