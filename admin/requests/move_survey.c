@@ -35,12 +35,29 @@ static const json_t *latest_reply(const struct move_survey *survey, const char *
     return reply != NULL ? reply : json_object_get(json_object_get(survey->earlier, name), "reply");
 }
 
-/* Returns [{"name","movement"}]. A joiner counts even before it has opened its store. */
-static json_t *movers_list(struct henge_reader *reader, uint64_t *draining_out) {
+struct movers {
+    json_t *moves; /* [{"name","movement"}] of the first MOVES_MAX */
+    uint64_t count, draining;
+};
+
+static void mover_add(struct movers *movers, json_t *list, const char *name, const char *movement) {
+    movers->count++;
+    if (json_array_size(list) < MOVES_MAX) {
+        json_t *move = json_object();
+        json_put_text(move, "name", name);
+        json_put_text(move, "movement", movement);
+        (void)json_array_append_new(list, move);
+    }
+}
+
+/* A joiner counts even before it has opened its store. Members that have finished come last, so
+ * that they cannot hide one that is stuck. */
+static void movers_list(const struct move_survey *survey, struct henge_reader *reader,
+                        struct movers *movers) {
     const struct henge_view *view;
     struct henge_member member;
-    json_t *moves = json_array();
-    *draining_out = 0;
+    json_t *finished = json_array();
+    *movers = (struct movers){.moves = json_array()};
     henge_reader_begin(reader, &view);
     for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
         const bool is_joining = member.ring_state == HENGE_RING_JOINING && member.weight > 0;
@@ -49,16 +66,18 @@ static json_t *movers_list(struct henge_reader *reader, uint64_t *draining_out) 
         if (member.status >= HENGE_DEAD || !(is_joining || is_draining)) {
             continue;
         }
-        *draining_out += is_draining;
-        if (json_array_size(moves) < MOVES_MAX) {
-            json_t *move = json_object();
-            json_put_text(move, "name", member.name);
-            json_put_text(move, "movement", henge_ring_state_text(member.ring_state));
-            (void)json_array_append_new(moves, move);
-        }
+        movers->draining += is_draining;
+        const bool is_finished =
+            json_number(latest_reply(survey, member.name), "percent", 0) == 100;
+        mover_add(movers, is_finished ? finished : movers->moves, member.name,
+                  henge_ring_state_text(member.ring_state));
     }
     henge_reader_end(reader);
-    return moves;
+    (void)json_array_extend(movers->moves, finished);
+    json_decref(finished);
+    while (json_array_size(movers->moves) > MOVES_MAX) {
+        (void)json_array_remove(movers->moves, MOVES_MAX);
+    }
 }
 
 static bool is_asking(const struct move_survey *survey) {
@@ -145,19 +164,20 @@ static void move_describe(json_t *move, const json_t *report) {
 void move_survey_amend(struct move_survey *survey, struct henge_node *node,
                        struct henge_reader *reader, const json_t *request, json_t *reply,
                        uint64_t now_ms) {
-    uint64_t draining;
+    struct movers movers;
     size_t index;
     json_t *move;
     if (json_number(reply, "transfers_members", 0) == 0) {
         return;
     }
-    json_t *moves = movers_list(reader, &draining);
-    json_put_u64(reply, "transfers_members_draining", draining);
+    replies_expire(survey, now_ms);
+    movers_list(survey, reader, &movers);
+    json_t *moves = movers.moves;
+    json_put_u64(reply, "transfers_members_draining", movers.draining);
     if (!json_flag(request, "with_moves")) {
         json_decref(moves);
         return;
     }
-    replies_expire(survey, now_ms);
     if (!is_asking(survey) && !has_replies(survey, moves)) {
         round_begin(survey, node, reader, moves, now_ms);
     }
@@ -165,6 +185,7 @@ void move_survey_amend(struct move_survey *survey, struct henge_node *node,
         move_describe(move, latest_reply(survey, json_text(move, "name", "")));
     }
     json_put_bool(reply, "transfers_is_pending", !has_replies(survey, moves));
+    json_put_u64(reply, "transfers_moves_omitted", movers.count - json_array_size(moves));
     json_put(reply, "transfers_moves", moves);
 }
 

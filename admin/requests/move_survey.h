@@ -20,7 +20,8 @@ struct move_survey {
 /* Adds "transfers_members_draining" to the reply to `info`, if any member uses transfers. For a
  * request that has "with_moves", it also adds the first few of the members that join or drain:
  *
- *     "transfers_moves":[{"name","movement","percent","text"}],"transfers_is_pending"
+ *     "transfers_moves":[{"name","movement","percent","text"}],
+ *     "transfers_moves_omitted","transfers_is_pending"
  *
  * "percent" is missing if the member has not reported it, and "text" then says why. While members
  * are being asked, the reply is pending, and has their earlier answers, if any. A client that

@@ -113,6 +113,8 @@ def check_join(browser, watcher, joiner):
     joiner.limit_copying(1000)
     expect("^every live owner has its data", browser.text, "transfers-text")
     assert browser.text("moves") == ""
+    assert browser.run("""transfersDraw({ text: '', moves: [], moves_omitted: 4 });
+        return $('moves').textContent""") == "and 4 more"
 
 
 def check_replicas(browser):

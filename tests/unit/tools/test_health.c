@@ -124,14 +124,16 @@ Test(health, status_does_not_call_the_data_complete_while_members_are_joining) {
 Test(health, status_shows_each_move_next_to_incomplete_owners) {
     json_t *info = info_of(1000, NULL);
     (void)json_object_update_new(
-        info, json_pack("{si si si ss si s[{ss}]}", "transfers_members", 3,
+        info, json_pack("{si si si ss si si s[{ss}]}", "transfers_members", 3,
                         "transfers_members_incomplete", 1, "transfers_progress_percent", 40,
                         "transfers_waiting_for", "n3", "transfers_members_draining", 1,
-                        "transfers_moves", "text", "n2 is draining: 5% done"));
+                        "transfers_moves_omitted", 4, "transfers_moves", "text",
+                        "n2 is draining: 5% done"));
     json_t *document = health_document(info, NULL, NULL);
     char *text = shown(show_status, document);
     cr_expect_not_null(strstr(text, "transfers  1 owner incomplete; 40% done; waiting for n3; 1 "
-                                    "member is draining\n           n2 is draining: 5% done\n"),
+                                    "member is draining\n           n2 is draining: 5% done\n"
+                                    "           and 4 more\n"),
                        "%s", text);
     free(text);
     json_decref(document);

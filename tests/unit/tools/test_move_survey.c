@@ -151,3 +151,11 @@ Test(move_survey, a_slow_client_gets_the_previous_answer_unless_that_is_old) {
     cr_expect_str_eq(ask_until_answered(3200), "n0 is draining: 20% done; sending");
     cr_expect_not_null(strstr(ask(60000), "its progress is unknown"));
 }
+
+Test(move_survey, finished_members_do_not_hide_a_stuck_one) {
+    drains_start(MEMBERS_MAX, 100);
+    members[11].percent = 40;
+    cr_expect_str_eq(ask_until_answered(0), "n11 is draining: 40% done; sending");
+    cr_expect_eq(json_array_size(json_object_get(summary, "moves")), 8);
+    cr_expect_eq(json_number(summary, "moves_omitted", 0), 4);
+}

@@ -90,6 +90,11 @@ static void transfers_print(const json_t *transfers, FILE *out) {
         label_print("", out);
         (void)wrapped_print(json_text(move, "text", "?"), out);
     }
+    const int64_t omitted = json_number(transfers, "moves_omitted", 0);
+    if (omitted > 0) {
+        label_print("", out);
+        fprintf(out, "and %" PRId64 " more\n", omitted);
+    }
 }
 
 static void copying_print(const json_t *document, FILE *out) {

@@ -217,7 +217,7 @@ function transfersDraw(transfers) {
     line.append(element('span', move.text));
     if (move.percent !== undefined) line.append(Object.assign(element('progress'), { max: 100, value: move.percent, ariaLabel: move.name }));
     return keyed(move.name, line);
-  }));
+  }), ...(transfers.moves_omitted > 0 ? [keyed('', element('li', `and ${transfers.moves_omitted} more`))] : []));
 }
 
 // If the daemon still answers, its conditions are up to date, and may explain the error.
