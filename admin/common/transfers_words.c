@@ -20,6 +20,7 @@ static void movers_append(char text[TEXT_BYTES], int64_t count, const char *move
 /* Returns the attention. */
 static const char *describe(const json_t *summary, char text_out[TEXT_BYTES]) {
     const int64_t incomplete = json_number(summary, "members_incomplete", 0);
+    const int64_t down = json_number(summary, "members_draining_down", 0);
     const bool is_blocked = json_flag(summary, "is_blocked");
     text_out[0] = '\0';
     if (incomplete > 0) {
@@ -30,11 +31,15 @@ static const char *describe(const json_t *summary, char text_out[TEXT_BYTES]) {
     }
     movers_append(text_out, json_number(summary, "members_joining", 0), "still joining");
     movers_append(text_out, json_number(summary, "members_draining", 0), "draining");
+    movers_append(text_out, down, "down with an unfinished drain");
     if (text_out[0] == '\0') {
         snprintf(text_out, TEXT_BYTES, "every live owner has its data");
         return ATTENTION_OK;
     }
-    return incomplete == 0 ? ATTENTION_MOVING : is_blocked ? ATTENTION_CRITICAL : ATTENTION_WARNING;
+    if (incomplete > 0 && is_blocked) {
+        return ATTENTION_CRITICAL;
+    }
+    return incomplete > 0 || down > 0 ? ATTENTION_WARNING : ATTENTION_MOVING;
 }
 
 json_t *transfers_summary(const json_t *info) {

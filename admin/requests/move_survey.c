@@ -36,8 +36,8 @@ static const json_t *latest_reply(const struct move_survey *survey, const char *
 }
 
 struct movers {
-    json_t *moves; /* [{"name","movement"}] of the first MOVES_MAX */
-    uint64_t count, draining;
+    json_t *moves; /* [{"name","movement"}] of the first MOVES_MAX, some with "is_down" */
+    uint64_t count, draining, down;
 };
 
 static void mover_add(struct movers *movers, json_t *list, const char *name, const char *movement) {
@@ -50,6 +50,28 @@ static void mover_add(struct movers *movers, json_t *list, const char *name, con
     }
 }
 
+/* The rings decide, because a member that is down keeps its keys for longer than it is listed. */
+static void down_drainers_add(struct movers *movers, const struct henge_view *view) {
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    const struct henge_ring *next = henge_view_ring(view, HENGE_RING_NEXT);
+    struct henge_member member;
+    size_t left = henge_ring_members_count(ring);
+    for (uint32_t slot = 0; left > 0 && slot < HENGE_NO_SLOT; slot++) {
+        const char *name = henge_ring_name(ring, slot);
+        if (name == NULL) {
+            continue;
+        }
+        left--;
+        if (henge_members_by_slot(view, slot, &member) == HENGE_OK
+                ? member.status >= HENGE_DEAD && member.ring_state == HENGE_RING_DRAINING &&
+                      member_has_transfers(&member)
+                : henge_ring_name(next, slot) == NULL) {
+            mover_add(movers, movers->moves, name, henge_ring_state_text(HENGE_RING_DRAINING));
+            json_put_bool(json_array_get(movers->moves, movers->down++), "is_down", true);
+        }
+    }
+}
+
 /* A joiner counts even before it has opened its store. Members that have finished come last, so
  * that they cannot hide one that is stuck. */
 static void movers_list(const struct move_survey *survey, struct henge_reader *reader,
@@ -59,6 +81,7 @@ static void movers_list(const struct move_survey *survey, struct henge_reader *r
     json_t *finished = json_array();
     *movers = (struct movers){.moves = json_array()};
     henge_reader_begin(reader, &view);
+    down_drainers_add(movers, view);
     for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
         const bool is_joining = member.ring_state == HENGE_RING_JOINING && member.weight > 0;
         const bool is_draining =
@@ -88,7 +111,8 @@ static bool has_replies(const struct move_survey *survey, const json_t *moves) {
     size_t index;
     const json_t *move;
     json_array_foreach(moves, index, move) {
-        if (json_object_get(survey->remote.replies, json_text(move, "name", "")) == NULL) {
+        if (!json_flag(move, "is_down") &&
+            json_object_get(survey->remote.replies, json_text(move, "name", "")) == NULL) {
             return false;
         }
     }
@@ -131,6 +155,9 @@ static void round_begin(struct move_survey *survey, struct henge_node *node,
     survey->answered_ms = now_ms;
     json_array_foreach(survey->remote.replies != NULL ? moves : NULL, index, move) {
         const char *name = json_text(move, "name", "");
+        if (json_flag(move, "is_down")) {
+            continue;
+        }
         json_put(survey->remote.replies, name,
                  strcmp(name, henge_node_name(node)) == 0
                      ? move_report_json(node)
@@ -150,7 +177,9 @@ static void move_describe(json_t *move, const json_t *report) {
     } else if (rate > 0) {
         snprintf(pace, sizeof(pace), ", at %s/s", quantity_bytes((double)rate, bytes));
     }
-    if (percent >= 0 && percent <= 100) {
+    if (json_flag(move, "is_down")) {
+        snprintf(text, sizeof(text), "%s is down, and its drain is not finished", name);
+    } else if (percent >= 0 && percent <= 100) {
         json_put_u64(move, "percent", (uint64_t)percent);
         snprintf(text, sizeof(text), "%s is %s: %d%% done%s; %s", name, movement, (int)percent,
                  pace, json_text(report, "activity", "?"));
@@ -174,6 +203,7 @@ void move_survey_amend(struct move_survey *survey, struct henge_node *node,
     movers_list(survey, reader, &movers);
     json_t *moves = movers.moves;
     json_put_u64(reply, "transfers_members_draining", movers.draining);
+    json_put_u64(reply, "transfers_members_draining_down", movers.down);
     if (!json_flag(request, "with_moves")) {
         json_decref(moves);
         return;

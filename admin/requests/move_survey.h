@@ -17,12 +17,14 @@ struct move_survey {
     json_t *earlier;      /* by name, {"reply","at_ms"} of the rounds of the last few seconds */
 };
 
-/* Adds "transfers_members_draining" to the reply to `info`, if any member uses transfers. For a
- * request that has "with_moves", it also adds the first few of the members that join or drain:
+/* Adds "transfers_members_draining" and "transfers_members_draining_down" to the reply to `info`,
+ * if any member uses transfers. For a request that has "with_moves", it also adds the first few of
+ * the members that join or drain:
  *
  *     "transfers_moves":[{"name","movement","percent","text"}],
  *     "transfers_moves_omitted","transfers_is_pending"
  *
+ * A draining member that is down comes first, has "is_down", and is not asked.
  * "percent" is missing if the member has not reported it, and "text" then says why. While members
  * are being asked, the reply is pending, and has their earlier answers, if any. A client that
  * repeats the request within a second gets the new ones. */

@@ -15,7 +15,7 @@ static struct {
     char name[8];
     enum henge_member_status status;
     int percent; /* negative: it answers with an error */
-    bool is_asked;
+    bool is_asked, is_unlisted, is_evicted;
 } members[MEMBERS_MAX];
 static uint32_t members_count;
 static struct move_survey survey;
@@ -38,6 +38,29 @@ enum henge_status henge_members_at(const struct henge_view *, size_t index,
                                         .status = members[index].status,
                                         .ring_state = HENGE_RING_DRAINING};
     return HENGE_OK;
+}
+
+enum henge_status henge_members_by_slot(const struct henge_view *view, uint32_t slot,
+                                        struct henge_member *member_out) {
+    return members[slot].is_unlisted ? HENGE_NOT_FOUND : henge_members_at(view, slot, member_out);
+}
+
+/* The next ring is empty, and NULL stands for it. */
+const struct henge_ring *henge_view_ring(const struct henge_view *, enum henge_ring_which which) {
+    return which == HENGE_RING_CURRENT ? (const void *)members : NULL;
+}
+
+const char *henge_ring_name(const struct henge_ring *ring, uint32_t slot) {
+    return ring != NULL && slot < members_count && !members[slot].is_evicted ? members[slot].name
+                                                                             : NULL;
+}
+
+size_t henge_ring_members_count(const struct henge_ring *ring) {
+    size_t count = 0;
+    for (uint32_t slot = 0; slot < members_count; slot++) {
+        count += henge_ring_name(ring, slot) != NULL;
+    }
+    return count;
 }
 
 bool member_has_transfers(const struct henge_member *) {
@@ -158,4 +181,21 @@ Test(move_survey, finished_members_do_not_hide_a_stuck_one) {
     cr_expect_str_eq(ask_until_answered(0), "n11 is draining: 40% done; sending");
     cr_expect_eq(json_array_size(json_object_get(summary, "moves")), 8);
     cr_expect_eq(json_number(summary, "moves_omitted", 0), 4);
+}
+
+Test(move_survey, a_drain_is_unfinished_while_its_member_is_down_and_owns_keys) {
+    drains_start(1, 40);
+    (void)ask_until_answered(0);
+    members[0].status = HENGE_DEAD;
+    for (int is_unlisted = 0; is_unlisted <= 1; is_unlisted++) {
+        members[0].is_unlisted = is_unlisted;
+        cr_expect_str_eq(ask(2000), "n0 is down, and its drain is not finished");
+        cr_expect_str_eq(json_text(summary, "text", ""),
+                         "1 member is down with an unfinished drain");
+        cr_expect_str_eq(json_text(summary, "attention", ""), "warning");
+        cr_expect_not(members[0].is_asked || json_flag(summary, "is_pending"));
+    }
+    members[0].is_evicted = true;
+    cr_expect_str_eq(ask(3000), "");
+    cr_expect_str_eq(json_text(summary, "attention", ""), "ok");
 }
