@@ -188,7 +188,7 @@ static enum henge_status check(const struct membership *membership,
 }
 
 /* The tree needs lists that are nearly complete, which they are not while this node or a burst of
- * others is joining. It also needs prompt answers, whereas gossip only slows down under overload. */
+ * others is joining. It also needs prompt answers, whereas overload only slows gossip down. */
 static void announce_payload(struct membership *membership) {
     struct node_state *state = &membership->state;
     if (membership->join.state == JOIN_IN_PROGRESS || membership->gossip.has_backlog ||

@@ -345,7 +345,7 @@ static bool send_copies(struct tree_scope scope, struct tree_delivery *delivery)
         scope.sender->unanswered++;
     } else if (scope.job->kind == JOB_BATCH &&
                delivery->silent_ns > 2 * patience_ns(scope) + interval_ns(scope)) {
-        /* One lost round trip may be chance, and a queue shows in the others before it overflows. */
+        /* One lost round trip may be chance, and a queue shows in others before it overflows. */
         send_window_timed_out(&lane_of(scope)->window);
     }
     return true;
