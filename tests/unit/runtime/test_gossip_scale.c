@@ -14,7 +14,7 @@ enum {
     PER_MESSAGE = 10,
     GENERATION = 1000,
     BYTES_PER_MEMBER = 14,
-    BYTES_ALONE = 9803
+    BYTES_ALONE = 9851
 };
 
 static struct scale {
