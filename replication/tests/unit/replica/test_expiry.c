@@ -172,7 +172,11 @@ Test(expiry, versions_increase_within_a_batch_and_after_a_tombstone_is_collected
     const struct reply later = run(SET, "b", 1);
     cr_assert(
         henge_record_version_is_newer(later.info.version, replies[REPLIES_MAX - 1].info.version));
-    cr_assert(is_same(later.info.version, promised) && is_same(get().info.version, promised));
+    cr_assert(is_same(later.info.version, promised));
+    /* Until the failovers are over, a new primary may give the key another version. */
+    REPLICAS_AWAIT(replicas_are_settled());
+    (void)run(SET, "c", 1);
+    cr_assert(is_same(get().info.version, promised));
 }
 
 /* --- Expiry --- */
