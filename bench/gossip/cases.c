@@ -130,7 +130,7 @@ static void with_lossy_senders(struct trial *trial, uint32_t percent) {
     const uint32_t origin = pick(trial);
     for (uint32_t host = 0; host < trial->first_spare; host++) {
         if (host != origin && random_below(&trial->random, 100) < percent) {
-            act(trial, SIM_LOSS_OUT, one(host), 80 * PPM_PER_PERCENT);
+            act(trial, SIM_LOSS_OUT, one(host), INT64_C(80) * PPM_PER_PERCENT);
         }
     }
     update_alone(trial, origin);

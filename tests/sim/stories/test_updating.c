@@ -178,7 +178,7 @@ Test(updating, a_sudden_delay_causes_no_storm) {
     update(7);
     stage_run(&stage, 3 * STAGE_SECOND);
     cr_assert_eq(lacking(7), 0);
-    cr_assert_leq(stage.tally.packets[MESSAGE_TREE], 100 * HOSTS);
+    cr_assert_leq(stage.tally.packets[MESSAGE_TREE], UINT64_C(100) * HOSTS);
     heal_and_end();
 }
 

@@ -436,9 +436,7 @@ static bool bypasses_first(struct cluster *cluster, uint32_t from, uint32_t to, 
 }
 
 /* NOLINTNEXTLINE(readability-non-const-parameter): the signature of a filter */
-static bool passes_only_census(struct cluster *cluster, uint32_t from, uint32_t to,
-                               uint8_t *message, size_t bytes) {
-    (void)cluster, (void)from, (void)to, (void)bytes;
+static bool passes_only_census(struct cluster *, uint32_t, uint32_t, uint8_t *message, size_t) {
     return message[0] == MESSAGE_TOPOLOGY;
 }
 

@@ -115,6 +115,7 @@ Test(tree, a_zone_with_smaller_datagrams_gets_a_burst_within_the_bound) {
     cluster_destroy(cluster);
 }
 
+/* NOLINTNEXTLINE(readability-non-const-parameter): the signature of a filter */
 static bool drop_tree(struct cluster *, uint32_t, uint32_t, uint8_t *message, size_t) {
     return message[0] != MESSAGE_TREE;
 }
