@@ -417,6 +417,15 @@ enum henge_status membership_set_payload(struct membership *membership,
     return own_record_set(membership, fields);
 }
 
+enum henge_status membership_report_failure(struct membership *membership,
+                                            const struct record_fields *fields, uint64_t now_ns) {
+    const enum henge_status status = membership_set_payload(membership, fields, now_ns);
+    if (status == HENGE_OK && tree_withdraw(&membership->tree)) {
+        gossip_enqueue_own(&membership->gossip, &membership->state);
+    }
+    return status;
+}
+
 void membership_ring_changed(struct membership *membership, uint64_t fingerprint, uint64_t now_ns) {
     if (fingerprint != membership->comparison.ring) {
         membership->comparison.ring = fingerprint;

@@ -199,6 +199,11 @@ bool membership_broadcast(struct membership *membership, const void *payload, si
 enum henge_status membership_set_payload(struct membership *membership,
                                          const struct record_fields *fields, uint64_t now_ns);
 
+/* Like membership_set_payload, for a record that reports a failure. That is gossiped like a change
+ * of liveness, because the tree would have to wait for the very members that have failed. */
+enum henge_status membership_report_failure(struct membership *membership,
+                                            const struct record_fields *fields, uint64_t now_ns);
+
 /* Notes that the owner has set these labels (enum record_label) since the node started, so that a
  * predecessor's do not replace them. */
 void membership_claim_labels(struct membership *membership, uint32_t labels);

@@ -55,7 +55,7 @@ static bool put_report(struct membership *membership, const char *text, bool dro
     return own_record_set_pair(&fields, FAULT_REPORT_KEY, text[0] != '\0' ? text : NULL) ==
                HENGE_OK &&
            record_fields_check(&fields) == NULL &&
-           membership_set_payload(membership, &fields, now_ns) == HENGE_OK;
+           membership_report_failure(membership, &fields, now_ns) == HENGE_OK;
 }
 
 static bool advertise(struct henge_node *node, const struct fault_report *report, uint64_t now_ns) {

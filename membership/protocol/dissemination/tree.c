@@ -54,6 +54,12 @@ bool tree_originate(struct tree *tree, const struct node_state *state) {
     return true;
 }
 
+bool tree_withdraw(struct tree *tree) {
+    const bool had_record = tree->has_new_record;
+    tree->has_new_record = false;
+    return had_record;
+}
+
 /* A LEFT is gossiped with the record. */
 static void submit(struct tree *tree, struct node_state *state) {
     tree->has_new_record = member_own(state)->status == HENGE_ALIVE &&

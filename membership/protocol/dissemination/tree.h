@@ -52,6 +52,8 @@ void tree_deinit(struct tree *tree, struct node_state *state);
 
 /* This node has a new record. Returns false if that has to be gossiped instead. */
 bool tree_originate(struct tree *tree, const struct node_state *state);
+/* Takes back the record that has yet to be submitted. Returns false if there is none. */
+bool tree_withdraw(struct tree *tree);
 /* Handles a TREE message. Returns true for a valid request to this node. The caller then has to
  * merge its updates, and tell tree_accept whether any record was new. */
 bool tree_receive(struct tree *tree, struct node_state *state, struct incoming_message *incoming,
