@@ -207,6 +207,10 @@ static inline bool peer_disk_is_covered(const struct store_peer *peer) {
     return peer->disk.id != 0 && !peer->disk.is_uncovered;
 }
 
+static inline bool peer_disk_is_holder(const struct store_peer *peer) {
+    return peer_disk_is_covered(peer) && peer->disk.fate < FATE_EVICTED;
+}
+
 /* Returns whether it runs on a disk that has stopped being a holder, so that it counts as empty.
  * A disk that is refilling says nothing about its predecessor, which counts as down. */
 static inline bool peer_is_void(const struct store_peer *peer) {
@@ -258,8 +262,7 @@ static inline bool peer_is_missing(const struct store_peer *peer) {
 /* Returns whether it is outside the ring and down, and its disk may yet be read. */
 static inline bool peer_is_outstanding(const struct store_peer *peer) {
     return !peer->is_up && !peer_is_in_a_ring(peer) &&
-           (peer_is_missing(peer) ||
-            (peer_disk_is_covered(peer) && peer->disk.fate < FATE_EVICTED));
+           (peer_is_missing(peer) || peer_disk_is_holder(peer));
 }
 
 static inline bool peer_is_owed(const struct store_peer *peer) {

@@ -54,16 +54,27 @@ uint64_t takeover_identity(const struct henge_transfers *transfers) {
     return max_of(transfers->takeover.highest + 1, transfers->self->generation);
 }
 
-/* Other newcomers know no predecessor, so their answers alone do not show that there is none. */
+static bool is_informed_witness(const struct henge_transfers *transfers,
+                                const struct store_peer *peer) {
+    return peer_is_readable(peer) && peer->marker.origin == transfers->creation.origin &&
+           (peer->testimony.finding != FINDING_NONE || peer_lacks_option(peer));
+}
+
+/* Other newcomers may know no predecessor, so their answers alone do not show that there is none.
+ * Nor do henge's own files, unless they name no other holder that could know better. */
 static bool has_informed_witness(const struct henge_transfers *transfers) {
-    bool has_any = transfers->disk.trusted_generation != 0; /* it has kept henge's files */
-    for (uint32_t i = 0; !has_any && i < transfers->peers.count; i++) {
+    bool is_sole_holder = transfers->disk.trusted_generation != 0;
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
-        has_any = peer != transfers->self && peer_is_readable(peer) &&
-                  peer->marker.origin == transfers->creation.origin &&
-                  (peer->testimony.finding != FINDING_NONE || peer_lacks_option(peer));
+        if (peer == transfers->self) {
+            continue;
+        }
+        if (is_informed_witness(transfers, peer)) {
+            return true;
+        }
+        is_sole_holder &= !peer_disk_is_holder(peer);
     }
-    return has_any;
+    return is_sole_holder;
 }
 
 enum reception takeover_reception(const struct henge_transfers *transfers) {

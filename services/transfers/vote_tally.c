@@ -56,6 +56,10 @@ struct vote_tally vote_tally_count(const struct henge_transfers *transfers) {
         if (!vote_tally_is_voter(transfers, peer)) {
             tally.missing += !is_self && peer_is_missing(peer) && peer->holds.count > 0 &&
                              !peer->disk.is_removed;
+            const bool is_unplaced =
+                !is_self && peer->is_up && peer_is_in_a_ring(peer) && peer->holds.count > 0;
+            tally.unplaced += is_unplaced;
+            tally.unplaced_answered += is_unplaced && has_answered;
             continue;
         }
         tally.possible.voters++;
@@ -86,6 +90,12 @@ bool vote_tally_has_quorum(const struct henge_transfers *transfers,
     /* Members that have left start without a list of owners. If they meet each other first, they
      * found a second cluster, and only the holders that they remember give that away. */
     if (tally->is_founding && can_write(transfers, tally->missing)) {
+        return false;
+    }
+    /* A member that restarts is JOINING until a peer has given it its place back. The first to get
+     * one must not take itself for a majority. */
+    if (tally->unplaced > 0 && !is_majority(tally->answered.voters + tally->unplaced_answered,
+                                            tally->possible.voters + tally->unplaced)) {
         return false;
     }
     return tally->possible.voters + tally->missing == 0 ||

@@ -14,7 +14,9 @@ struct votes {
 
 struct vote_tally {
     struct votes possible, answered, vouched;
-    uint32_t missing;   /* holders that the ring has lost without a removal, so it may be wrong */
+    uint32_t missing; /* holders that the ring has lost without a removal, so it may be wrong */
+    /* Holders that are up but have no place, so it may be wrong too, and how many have answered. */
+    uint32_t unplaced, unplaced_answered;
     uint32_t awaited;   /* voters that should still answer */
     uint32_t unaware;   /* voters that do not know the disk */
     bool is_founding;   /* no voter has a place, so the ring consists of the joining members */

@@ -17,10 +17,6 @@ static bool is_watching(const struct store_peer *peer) {
            peer->marker.standing == STANDING_TRUSTED;
 }
 
-static bool is_holder(const struct store_peer *peer) {
-    return peer_disk_is_covered(peer) && peer->disk.fate < FATE_EVICTED;
-}
-
 /* In a minority, everyone seems to be down. */
 static bool is_known_dead(const struct henge_transfers *transfers, const struct store_peer *peer) {
     return !peer->is_up && sees_majority(transfers) && transfers->disk.standing == STANDING_TRUSTED;
@@ -30,7 +26,7 @@ bool witness_move(struct henge_transfers *transfers, struct store_peer *peer, st
                   bool is_loss) {
     /* A store that is being checked has only just started or returned, so its rings are unreliable.
      * Otherwise a loss always counts, because the member may have crashed a moment ago. */
-    if (!is_holder(peer) || transfers->disk.standing == STANDING_CHECKING ||
+    if (!peer_disk_is_holder(peer) || transfers->disk.standing == STANDING_CHECKING ||
         (!is_loss && is_watching(peer))) {
         return true;
     }
@@ -82,7 +78,7 @@ void witness_takeover(struct henge_transfers *transfers, struct store_peer *peer
     if (peer->is_foreign || disk <= peer->disk.id) {
         return;
     }
-    const bool retires = is_holder(peer) && !peer->disk.is_restored;
+    const bool retires = peer_disk_is_holder(peer) && !peer->disk.is_restored;
     const uint64_t retired = retires ? peer->disk.id : 0;
     witness_adopt(transfers, peer, disk);
     peer->disk.retired = retired;
@@ -264,7 +260,7 @@ void witness_testify(struct henge_transfers *transfers, const struct store_peer 
     bytes_put_u64(&reply.writer, entry->check.disk == peer->disk.id ? peer->disk.counter : 0);
     bytes_put_u64(&reply.writer, peer->is_foreign ? 0 : peer->disk.id);
     const bool knows_loss = transfers->disk.knows_loss && !peer->is_foreign;
-    bytes_put_u8(&reply.writer, (is_holder(peer) ? RECORD_HOLDER : 0) |
+    bytes_put_u8(&reply.writer, (peer_disk_is_holder(peer) ? RECORD_HOLDER : 0) |
                                     (peer->disk.fate >= FATE_EVICTED ? RECORD_GONE : 0) |
                                     (knows_loss ? RECORD_KNOWS_LOSS : 0));
     message_flush(&reply);

@@ -314,6 +314,20 @@ Test(takeover, nor_does_a_restored_disk) {
     expect_wait_for_disk(2, 3);
 }
 
+/* h1 keeps henge's files. The answer of h2 makes a majority, but only h0 knows h1's real disk. */
+Test(takeover, nor_does_an_answer_from_another_empty_disk) {
+    form(3);
+    stop_all(3);
+    start_empty(1, -1);
+    start_unmounted(2, 1);
+    run(30 * SECOND);
+    start_with_disk(0, 1);
+    run(60 * SECOND);
+    expect_no_service(1);
+    expect_no_service(2);
+    cr_expect(has_cause(0, "disks_missing", "h1"));
+}
+
 /* The store has saved the restarts of the others, but the node has not. */
 Test(takeover, an_eviction_applies_to_a_run_that_only_the_store_remembers) {
     form(3);

@@ -3,10 +3,43 @@
 #include "io/crypto/seal.h"
 #include "membership/wire/message.h"
 #include "tests/unit/transfers/quorum_stores.h"
+#include <stdio.h>
 
 TestSuite(votes, .timeout = STORES_LIMIT_S, .init = init, .fini = stores_end);
 
 #define RELEASE (40 * SECOND) /* long enough for a retired member to lose its vote */
+
+static void remove_saved_servers(int host) {
+    char path[sizeof(hosts[host].config.data_dir) + 32];
+    (void)snprintf(path, sizeof(path), "%s/h%d.owners", hosts[host].config.data_dir, host);
+    cr_assert_eq(remove(path), 0);
+}
+
+/* As if the nodes had stopped before saving each other's places, and only h0 got its own back. */
+Test(votes, the_only_member_with_a_place_does_not_admit_its_own_disk) {
+    form(3);
+    for (int i = 0; i < 3; i++) {
+        stores_stop(i);
+        remove_saved_servers(i);
+    }
+    hosts[0].config.ring_await_data = 0;
+    cr_assert_eq(host_start(0), HENGE_OK);
+    for (int i = 1; i < 3; i++) {
+        cr_assert_eq(host_start(i), HENGE_OK);
+        cr_assert_eq(host_join(i, 0, HOSTS_WAIT_MS), HENGE_OK);
+    }
+    run(5 * SECOND);
+    stores_open(0, 0, nullptr);
+    run(10 * SECOND);
+    cr_expect_eq(state_of(0), HENGE_TRANSFERS_CHECKING);
+
+    stores_open(1, 0, nullptr);
+    stores_open(2, 0, nullptr);
+    run(30 * SECOND);
+    for (int i = 0; i < 3; i++) {
+        cr_expect_eq(state_of(i), HENGE_TRANSFERS_COMPLETE, "h%d", i);
+    }
+}
 
 static bool is_in_next_ring(int observer, int host) {
     struct henge_reader *reader;
