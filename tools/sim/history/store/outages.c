@@ -202,6 +202,10 @@ static void lose_disk(struct cluster *cluster, struct server *server, bool has_s
     cluster_wait(cluster, 10);
     step_disturb(cluster);
     step_end_outage(cluster);
+    /* Without has_quorum_writes on every member, a restart can leave no complete copy. */
+    if (!store_of(cluster)->is_strict && !has_snapshot) {
+        step_give_up_if_missing(cluster, server);
+    }
 }
 
 void outage_lose_disk(struct cluster *cluster) {

@@ -141,6 +141,23 @@ static struct machine *find_missing_disks(const struct cluster *cluster) {
     return NULL;
 }
 
+static bool give_up_if_missing(struct cluster *cluster, const char *const *names, size_t count) {
+    struct machine *machine = find_missing_disks(cluster);
+    if (machine == NULL ||
+        henge_node_give_up_disks(machine_node(machine), names, count) != HENGE_OK) {
+        return false;
+    }
+    cluster_note(cluster, "  henge give-up on %s, for %zu disks", machine->name, count);
+    store_give_up(store_of(cluster));
+    return true;
+}
+
+void step_give_up_if_missing(struct cluster *cluster, const struct server *empty) {
+    const char *name = empty->machine.name;
+    cluster_wait(cluster, DEATH_PERIODS);
+    (void)give_up_if_missing(cluster, &name, 1);
+}
+
 void step_give_up_missing_disks(struct cluster *cluster, const struct servers *empty) {
     for (uint32_t waited = 0; waited < STORE_PATIENCE; waited++) {
         const char *names[CLUSTER_PROCESSES_MAX];
@@ -150,14 +167,7 @@ void step_give_up_missing_disks(struct cluster *cluster, const struct servers *e
                 names[count++] = empty->all[i]->machine.name;
             }
         }
-        struct machine *machine = find_missing_disks(cluster);
-        if (count == 0) {
-            return;
-        }
-        if (machine != NULL &&
-            henge_node_give_up_disks(machine_node(machine), names, count) == HENGE_OK) {
-            cluster_note(cluster, "  henge give-up on %s, for %zu disks", machine->name, count);
-            store_give_up(store_of(cluster));
+        if (count == 0 || give_up_if_missing(cluster, names, count)) {
             return;
         }
         cluster_wait(cluster, 1);

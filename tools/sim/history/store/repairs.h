@@ -43,6 +43,8 @@ void step_evict(struct cluster *cluster, struct server *server);
 /* Waits until these members have refilled their empty disks, and gives up their previous ones if
  * disks_missing asks for that. */
 void step_give_up_missing_disks(struct cluster *cluster, const struct servers *empty);
+/* Runs `henge give-up` for one member, if disks_missing is raised once the others have returned. */
+void step_give_up_if_missing(struct cluster *cluster, const struct server *empty);
 /* Waits until a member that is down has lost its place, or the removal delay is well over. */
 void step_await_removal(struct cluster *cluster, const struct server *server);
 /* Waits until the ranges of a dead member that has a substitute are refilled. Returns false if that
