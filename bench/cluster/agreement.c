@@ -1,5 +1,6 @@
 /* bench/cluster/agreement.c - whether the nodes agree, and if not, why. See cluster.h. */
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/engine/servers.h"
 #include <stdio.h>
 
 enum { EXPLANATION_BYTES = 512 };
@@ -23,8 +24,14 @@ static bool node_view_get(uint32_t slot, struct node_view *view_out) {
     return node_stats(slot, &stats) && node_view_of(&stats, view_out);
 }
 
-/* Returns how many live servers the node sees as JOINING, and the name of the first. A node that
- * has no reader in this process sees none. */
+static bool is_joining(const struct henge_member *member) {
+    return member->status == HENGE_ALIVE &&
+           ((member->weight > 0 && member->ring_state == HENGE_RING_JOINING) ||
+            server_has_restarted_since(member));
+}
+
+/* Returns how many live servers have yet to join the node's ring, and the name of the first. A node
+ * that has no reader in this process sees none. */
 static uint32_t count_joining(uint32_t slot, char name_out[HENGE_NAME_BYTES]) {
     struct henge_reader *reader = cluster.nodes[slot].reader;
     const struct henge_view *view;
@@ -35,8 +42,7 @@ static uint32_t count_joining(uint32_t slot, char name_out[HENGE_NAME_BYTES]) {
     }
     henge_reader_begin(reader, &view);
     for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
-        if (member.status == HENGE_ALIVE && member.weight > 0 &&
-            member.ring_state == HENGE_RING_JOINING && count++ == 0) {
+        if (is_joining(&member) && count++ == 0) {
             snprintf(name_out, HENGE_NAME_BYTES, "%s", member.name);
         }
     }

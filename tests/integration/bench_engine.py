@@ -105,7 +105,9 @@ def test_the_example_survives_every_fault():
 
 
 def test_each_start_gets_its_settings_and_its_disk():
-    record = ('echo $HENGE_NAME $HENGE_ZONE ${HENGE_TOPOLOGY_INIT_MEMBERS:-0} $HENGE_GOSSIP_FANOUT '
+    """The scenario is over before the second starts, so settling has to wait for them."""
+    record = ('[ -n "$HENGE_TOPOLOGY_INIT_MEMBERS" ] || sleep 0.6; '
+              'echo $HENGE_NAME $HENGE_ZONE ${HENGE_TOPOLOGY_INIT_MEMBERS:-0} $HENGE_GOSSIP_FANOUT '
               '$(ls "$HENGE_DATA_DIR" | grep -c marker) >>starts; touch "$HENGE_DATA_DIR/marker"; ')
     with started("zones 2\nsettle\nat 0.5 restart 3\nat 0.5 restart 4 blank", "--set",
                  "gossip.fanout=5", "--engine", record + HENGED) as (bench, work):

@@ -2,6 +2,7 @@
 #include "bench/cluster/engine/servers.h"
 #include "admin/common/json_tools.h"
 #include "base/assert.h"
+#include "base/clock.h"
 #include "bench/cluster/cluster.h"
 #include "bench/cluster/engine/environment.h"
 #include "bench/cluster/engine/keeper.h"
@@ -14,6 +15,7 @@
 static struct server {
     char name[HENGE_NAME_BYTES];
     struct keeper keeper;
+    uint64_t started_ms; /* on the wall clock */
     bool is_paused;
     uint32_t starts, crashes, pauses, wipes;
 } servers[SERVERS_MAX];
@@ -61,6 +63,16 @@ bool server_is_running(uint32_t host) {
     return host >= own_nodes() && server_of(host)->keeper.pid != 0;
 }
 
+/* A process's generation is at least the time of its start. */
+bool server_has_restarted_since(const struct henge_member *member) {
+    for (const struct server *self = servers; self < servers + cluster.options.servers; self++) {
+        if (strcmp(self->name, member->name) == 0) {
+            return self->keeper.pid != 0 && member->generation < self->started_ms;
+        }
+    }
+    return false;
+}
+
 bool server_start(uint32_t host, int64_t through) {
     struct server *self = server_of(host);
     char log[WORKSPACE_PATH_BYTES];
@@ -69,6 +81,7 @@ bool server_start(uint32_t host, int64_t through) {
                                            .environment = environment.entries,
                                            .input = -1,
                                            .log = workspace_path(self->name, ".log", log)};
+    self->started_ms = clock_wall_ms();
     const int error = keeper_start(&self->keeper, &command);
     environment_free(&environment);
     if (error != 0) {
