@@ -127,7 +127,9 @@ void admission_testimony(struct henge_transfers *transfers, struct store_peer *p
         return;
     }
     peer->testimony.finding = finding;
-    if (vote_tally_is_voter(transfers, peer)) {
+    /* A member without a place may be outdated, so only what it knows for certain counts. */
+    if (vote_tally_is_voter(transfers, peer) ||
+        (vote_tally_is_unplaced(transfers, peer) && finding >= FINDING_ROLLED_BACK)) {
         admission->ruling = max_of(admission->ruling, finding);
     }
 }

@@ -42,9 +42,25 @@ void takeover_take_record(struct henge_transfers *transfers, struct disk_record 
     }
 }
 
+/* A newcomer that has kept henge's files is a witness itself: they show that its name has served
+ * on another disk, in a store that has more holders than that one. */
+static bool remembers_predecessor(const struct henge_transfers *transfers) {
+    if (!transfers->disk.is_newcomer || transfers->disk.trusted_generation == 0) {
+        return false;
+    }
+    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+        if (peer_disk_is_holder(transfers->peers.all[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A witness that was down may not know that the disk has been evicted or retired. */
 bool takeover_has_predecessor(const struct henge_transfers *transfers) {
-    return transfers->takeover.holder > transfers->takeover.gone;
+    const struct takeover *takeover = &transfers->takeover;
+    return takeover->holder > takeover->gone ||
+           (takeover->highest == 0 && remembers_predecessor(transfers));
 }
 
 /* Witnesses order the disks of a name by their identities, so a new one must exceed all that they
@@ -54,27 +70,16 @@ uint64_t takeover_identity(const struct henge_transfers *transfers) {
     return max_of(transfers->takeover.highest + 1, transfers->self->generation);
 }
 
-static bool is_informed_witness(const struct henge_transfers *transfers,
-                                const struct store_peer *peer) {
-    return peer_is_readable(peer) && peer->marker.origin == transfers->creation.origin &&
-           (peer->testimony.finding != FINDING_NONE || peer_lacks_option(peer));
-}
-
-/* Other newcomers may know no predecessor, so their answers alone do not show that there is none.
- * Nor do henge's own files, unless they name no other holder that could know better. */
+/* Other newcomers know no predecessor, so their answers alone do not show that there is none. */
 static bool has_informed_witness(const struct henge_transfers *transfers) {
-    bool is_sole_holder = transfers->disk.trusted_generation != 0;
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
+    bool has_any = transfers->disk.trusted_generation != 0; /* it has kept henge's files */
+    for (uint32_t i = 0; !has_any && i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
-        if (peer == transfers->self) {
-            continue;
-        }
-        if (is_informed_witness(transfers, peer)) {
-            return true;
-        }
-        is_sole_holder &= !peer_disk_is_holder(peer);
+        has_any = peer != transfers->self && peer_is_readable(peer) &&
+                  peer->marker.origin == transfers->creation.origin &&
+                  (peer->testimony.finding != FINDING_NONE || peer_lacks_option(peer));
     }
-    return is_sole_holder;
+    return has_any;
 }
 
 enum reception takeover_reception(const struct henge_transfers *transfers) {

@@ -9,6 +9,12 @@ bool vote_tally_is_voter(const struct henge_transfers *transfers, const struct s
     return peer->is_in_ring[has_owners ? HENGE_RING_CURRENT : HENGE_RING_NEXT];
 }
 
+bool vote_tally_is_unplaced(const struct henge_transfers *transfers,
+                            const struct store_peer *peer) {
+    return peer != transfers->self && peer->is_up && !peer->is_foreign && peer->holds.count > 0 &&
+           peer_is_in_a_ring(peer) && !vote_tally_is_voter(transfers, peer);
+}
+
 /* Only while a store is being founded does a joining member vote. */
 static bool is_founder(const struct henge_transfers *transfers, const struct store_peer *peer) {
     return peer->is_up && peer->state == HENGE_RING_JOINING && vote_tally_is_voter(transfers, peer);
@@ -56,10 +62,11 @@ struct vote_tally vote_tally_count(const struct henge_transfers *transfers) {
         if (!vote_tally_is_voter(transfers, peer)) {
             tally.missing += !is_self && peer_is_missing(peer) && peer->holds.count > 0 &&
                              !peer->disk.is_removed;
-            const bool is_unplaced =
-                !is_self && peer->is_up && peer_is_in_a_ring(peer) && peer->holds.count > 0;
-            tally.unplaced += is_unplaced;
-            tally.unplaced_answered += is_unplaced && has_answered;
+            if (vote_tally_is_unplaced(transfers, peer)) {
+                tally.possible.unplaced++;
+                tally.answered.unplaced += has_answered;
+                tally.vouched.unplaced += vouches(peer);
+            }
             continue;
         }
         tally.possible.voters++;
@@ -73,12 +80,22 @@ struct vote_tally vote_tally_count(const struct henge_transfers *transfers) {
     return tally;
 }
 
+static bool is_majority_with_unplaced(const struct vote_tally *tally, struct votes votes,
+                                      uint32_t missing) {
+    const struct votes *possible = &tally->possible;
+    return possible->unplaced == 0 || is_majority(votes.voters + votes.unplaced,
+                                                  possible->voters + possible->unplaced + missing);
+}
+
 /* The node's majority counts joining members, but not a replaced owner that is still in the ring.
  * So half is enough if all the members that make up that majority agree. The view can lag behind
  * the majority, so both must have been steady. */
 bool vote_tally_is_carried(const struct henge_transfers *transfers, const struct vote_tally *tally,
                            struct votes votes) {
     const bool is_steady = transfers->now_ns - transfers->admission.majority_ns >= STEADY_NS;
+    if (!is_majority_with_unplaced(tally, votes, tally->missing)) {
+        return false;
+    }
     return is_majority(votes.voters, tally->possible.voters + tally->missing) ||
            (2 * votes.voters == tally->possible.voters && votes.live == tally->possible.live &&
             tally->missing == 0 && is_steady);
@@ -92,15 +109,10 @@ bool vote_tally_has_quorum(const struct henge_transfers *transfers,
     if (tally->is_founding && can_write(transfers, tally->missing)) {
         return false;
     }
-    /* A member that restarts is JOINING until a peer has given it its place back. The first to get
-     * one must not take itself for a majority. */
-    if (tally->unplaced > 0 && !is_majority(tally->answered.voters + tally->unplaced_answered,
-                                            tally->possible.voters + tally->unplaced)) {
-        return false;
-    }
     return tally->possible.voters + tally->missing == 0 ||
            vote_tally_is_carried(transfers, tally, tally->answered) ||
-           (is_outsider && is_majority(tally->answered.voters, tally->possible.voters));
+           (is_outsider && is_majority(tally->answered.voters, tally->possible.voters) &&
+            is_majority_with_unplaced(tally, tally->answered, 0));
 }
 
 struct votes vote_tally_votes_for(const struct henge_transfers *transfers,
@@ -111,6 +123,7 @@ struct votes vote_tally_votes_for(const struct henge_transfers *transfers,
         if (peer->testimony.doubts.count > 0 && vouches(peer) &&
             ranges_cut(&peer->testimony.doubts, piece)) {
             votes.voters -= vote_tally_is_voter(transfers, peer);
+            votes.unplaced -= vote_tally_is_unplaced(transfers, peer);
             votes.live--;
         }
     }

@@ -9,14 +9,13 @@
 
 struct votes {
     uint32_t voters;
-    uint32_t live; /* members that are up, in either ring */
+    uint32_t unplaced; /* see vote_tally_is_unplaced */
+    uint32_t live;     /* members that are up, in either ring */
 };
 
 struct vote_tally {
     struct votes possible, answered, vouched;
-    uint32_t missing; /* holders that the ring has lost without a removal, so it may be wrong */
-    /* Holders that are up but have no place, so it may be wrong too, and how many have answered. */
-    uint32_t unplaced, unplaced_answered;
+    uint32_t missing;   /* holders that the ring has lost without a removal, so it may be wrong */
     uint32_t awaited;   /* voters that should still answer */
     uint32_t unaware;   /* voters that do not know the disk */
     bool is_founding;   /* no voter has a place, so the ring consists of the joining members */
@@ -24,6 +23,10 @@ struct vote_tally {
 };
 
 bool vote_tally_is_voter(const struct henge_transfers *transfers, const struct store_peer *peer);
+/* Returns whether the peer is a holder that is up, but only in the next ring. A member that restarts
+ * is one until it gets its place back, so the current ring may lack most of its voters. Votes are
+ * therefore carried only if they are a majority both with and without such members. */
+bool vote_tally_is_unplaced(const struct henge_transfers *transfers, const struct store_peer *peer);
 /* Returns whether the peer can answer, and has not. */
 bool vote_tally_awaits(const struct henge_transfers *transfers, const struct store_peer *peer);
 /* Returns whether both are founders, and the peer has yet to enter the store. */

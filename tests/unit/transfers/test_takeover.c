@@ -314,7 +314,7 @@ Test(takeover, nor_does_a_restored_disk) {
     expect_wait_for_disk(2, 3);
 }
 
-/* h1 keeps henge's files. The answer of h2 makes a majority, but only h0 knows h1's real disk. */
+/* h1 keeps henge's files. The answer of h2 makes a majority, but h2 does not know h1's disk. */
 Test(takeover, nor_does_an_answer_from_another_empty_disk) {
     form(3);
     stop_all(3);

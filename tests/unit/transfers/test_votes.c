@@ -15,11 +15,9 @@ static void remove_saved_servers(int host) {
     cr_assert_eq(remove(path), 0);
 }
 
-/* As if the nodes had stopped before saving each other's places, and only h0 got its own back. */
-Test(votes, the_only_member_with_a_place_does_not_admit_its_own_disk) {
-    form(3);
+/* As if the stopped nodes had not saved each other's places, and only h0 got its own back. */
+static void start_with_one_place() {
     for (int i = 0; i < 3; i++) {
-        stores_stop(i);
         remove_saved_servers(i);
     }
     hosts[0].config.ring_await_data = 0;
@@ -32,13 +30,37 @@ Test(votes, the_only_member_with_a_place_does_not_admit_its_own_disk) {
     stores_open(0, 0, nullptr);
     run(10 * SECOND);
     cr_expect_eq(state_of(0), HENGE_TRANSFERS_CHECKING);
-
     stores_open(1, 0, nullptr);
     stores_open(2, 0, nullptr);
     run(30 * SECOND);
+}
+
+Test(votes, the_only_member_with_a_place_does_not_admit_its_own_disk) {
+    form(3);
+    for (int i = 0; i < 3; i++) {
+        stores_stop(i);
+    }
+    start_with_one_place();
     for (int i = 0; i < 3; i++) {
         cr_expect_eq(state_of(i), HENGE_TRANSFERS_COMPLETE, "h%d", i);
     }
+}
+
+Test(votes, nor_does_it_overrule_those_that_know_its_successor) {
+    set_removal_delay(LONG_DELAY);
+    form(3);
+    stores_stop(0);
+    stores_copy_files(0, "", "old-");
+    stores_wipe(0);
+    start_empty(0, 1);
+    run(30 * SECOND);
+    for (int i = 0; i < 3; i++) {
+        stores_stop(i);
+    }
+    stores_wipe(0);
+    stores_copy_files(0, "old-", "");
+    start_with_one_place();
+    cr_expect(state_of(0) == HENGE_TRANSFERS_CHECKING || stores[0][0].discards == 1);
 }
 
 static bool is_in_next_ring(int observer, int host) {
