@@ -1,7 +1,7 @@
 /* bench/cluster/agreement.c - whether the nodes agree, and if not, why. See cluster.h. */
 #include "bench/cluster/cluster.h"
-#include "bench/cluster/engine/servers.h"
 #include <stdio.h>
+#include <string.h>
 
 enum { EXPLANATION_BYTES = 512 };
 
@@ -24,10 +24,23 @@ static bool node_view_get(uint32_t slot, struct node_view *view_out) {
     return node_stats(slot, &stats) && node_view_of(&stats, view_out);
 }
 
+/* Returns whether a running server has replaced this process. A generation is at least the time of
+ * its start. */
+static bool has_restarted_since(const struct henge_member *member) {
+    char name[HENGE_NAME_BYTES];
+    for (uint32_t host = own_nodes(); host < cluster.options.nodes; host++) {
+        node_name(host, name);
+        if (strcmp(name, member->name) == 0) {
+            return member->generation < cluster.nodes[host].server_started_ms;
+        }
+    }
+    return false;
+}
+
 static bool is_joining(const struct henge_member *member) {
     return member->status == HENGE_ALIVE &&
            ((member->weight > 0 && member->ring_state == HENGE_RING_JOINING) ||
-            server_has_restarted_since(member));
+            has_restarted_since(member));
 }
 
 /* Returns how many live servers have yet to join the node's ring, and the name of the first. A node

@@ -104,6 +104,8 @@ struct node {
     _Atomic pid_t pid;           /* of the daemon, for readers of /proc: needs no lock */
     struct control_client *feed; /* its events, those of feed_mask */
     uint32_t feed_mask;
+    /* As a server of --engine, which only the main thread starts: */
+    uint64_t server_started_ms; /* on the wall clock; 0 while it is not running */
 };
 
 /* What the nodes run in. A caller with a slot holds its lock, unless it says otherwise.

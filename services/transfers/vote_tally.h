@@ -23,9 +23,9 @@ struct vote_tally {
 };
 
 bool vote_tally_is_voter(const struct henge_transfers *transfers, const struct store_peer *peer);
-/* Returns whether the peer is a holder that is up, but only in the next ring. A member that restarts
- * is one until it gets its place back, so the current ring may lack most of its voters. Votes are
- * therefore carried only if they are a majority both with and without such members. */
+/* Returns whether the peer is a holder that is up, but only in the next ring. A member that
+ * restarts is one until it gets its place back, so the current ring may lack most of its voters.
+ * Votes are therefore carried only if they are a majority both with and without such members. */
 bool vote_tally_is_unplaced(const struct henge_transfers *transfers, const struct store_peer *peer);
 /* Returns whether the peer can answer, and has not. */
 bool vote_tally_awaits(const struct henge_transfers *transfers, const struct store_peer *peer);

@@ -15,7 +15,6 @@
 static struct server {
     char name[HENGE_NAME_BYTES];
     struct keeper keeper;
-    uint64_t started_ms; /* on the wall clock */
     bool is_paused;
     uint32_t starts, crashes, pauses, wipes;
 } servers[SERVERS_MAX];
@@ -63,16 +62,6 @@ bool server_is_running(uint32_t host) {
     return host >= own_nodes() && server_of(host)->keeper.pid != 0;
 }
 
-/* A process's generation is at least the time of its start. */
-bool server_has_restarted_since(const struct henge_member *member) {
-    for (const struct server *self = servers; self < servers + cluster.options.servers; self++) {
-        if (strcmp(self->name, member->name) == 0) {
-            return self->keeper.pid != 0 && member->generation < self->started_ms;
-        }
-    }
-    return false;
-}
-
 bool server_start(uint32_t host, int64_t through) {
     struct server *self = server_of(host);
     char log[WORKSPACE_PATH_BYTES];
@@ -81,7 +70,7 @@ bool server_start(uint32_t host, int64_t through) {
                                            .environment = environment.entries,
                                            .input = -1,
                                            .log = workspace_path(self->name, ".log", log)};
-    self->started_ms = clock_wall_ms();
+    cluster.nodes[host].server_started_ms = clock_wall_ms();
     const int error = keeper_start(&self->keeper, &command);
     environment_free(&environment);
     if (error != 0) {
@@ -100,6 +89,7 @@ bool server_kill(uint32_t host) {
         return false;
     }
     keeper_kill(&server_of(host)->keeper);
+    cluster.nodes[host].server_started_ms = 0;
     server_of(host)->crashes++;
     cluster.up--;
     return true;

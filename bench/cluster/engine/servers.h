@@ -5,7 +5,6 @@
 #ifndef BENCH_CLUSTER_ENGINE_SERVERS_H
 #define BENCH_CLUSTER_ENGINE_SERVERS_H
 
-#include "henge/members.h"
 #include <jansson.h>
 #include <stdint.h>
 
@@ -20,8 +19,6 @@ void servers_check(void);
 
 /* False for any other host. */
 bool server_is_running(uint32_t host);
-/* Returns whether the member is a server's earlier process, which a running one has replaced. */
-bool server_has_restarted_since(const struct henge_member *member);
 /* Starts a server that is not running. `through` is a host to join, or negative. */
 bool server_start(uint32_t host, int64_t through);
 /* Returns false if it was not running. */
