@@ -4,6 +4,7 @@
  * each trial of each case (cases.c) runs in a fork of it.
  *
  * Exit codes: 0 printed, 1 a trial failed or an update never arrived, 2 usage. */
+#include "base/min_max.h"
 #include "bench/common/columns.h"
 #include "bench/common/quantity.h"
 #include "bench/common/report.h"
@@ -59,6 +60,11 @@ static void move_third_zone(struct sim *sim, uint64_t distance_ns) {
     }
 }
 
+/* After a burst of joins, records are gossiped for a time that grows with the cluster. */
+static uint64_t calm_ns(size_t members) {
+    return max_of(CALM_SECONDS * NS_PER_S, members * 3 * NS_PER_MS);
+}
+
 /* Host i is in zone i mod 3, so a small zone leaves some hosts unused. Returns NULL on failure. */
 static struct sim *form(const struct options *options, uint32_t *first_spare_out) {
     struct sim_settings settings;
@@ -84,7 +90,7 @@ static struct sim *form(const struct options *options, uint32_t *first_spare_out
     for (uint64_t second = 1; sim != NULL && second <= FORMATION_SECONDS_MAX; second++) {
         sim_run(sim, second * NS_PER_S);
         if (has_formed(sim, options->members)) {
-            sim_run(sim, (second + CALM_SECONDS) * NS_PER_S);
+            sim_run(sim, second * NS_PER_S + calm_ns(options->members));
             return sim;
         }
     }
