@@ -88,7 +88,7 @@ Test(updating, a_record_costs_two_packets_per_member) {
         stage_run(&stage, STAGE_SECOND);
     }
     cr_assert_eq(stage.tally.packets[MESSAGE_GOSSIP], 0);
-    cr_assert_leq(stage.tally.packets[MESSAGE_TREE], 2.1 * HOSTS * UPDATES);
+    cr_assert_leq((double)stage.tally.packets[MESSAGE_TREE], 2.1 * HOSTS * UPDATES);
     heal_and_end();
 }
 
