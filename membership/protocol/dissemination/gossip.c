@@ -174,7 +174,7 @@ void gossip_tombstone(struct gossip *gossip, struct node_state *state, const str
     gossip->tombstone_updates[id] = *update;
     gossip->tombstone_updates[id].encoded = NULL;
     enqueue(gossip, state, id,
-            (struct gossip_entry){.class = GOSSIP_STATUS, .crossing = (uint8_t)crossing});
+            (struct gossip_entry){.class = GOSSIP_STATUS, .crossing = crossing & 1u});
 }
 
 /* Sets the class and the number of waves (see gossip.h). */
@@ -203,7 +203,7 @@ void gossip_enqueue(struct gossip *gossip, struct node_state *state, uint32_t sl
     const uint8_t status = member_at(state, slot)->status;
     const bool is_revived = transition_revives_slot(transition);
     struct gossip_entry entry = {.class = GOSSIP_STATUS,
-                                 .crossing = (uint8_t)crossing,
+                                 .crossing = crossing & 1u,
                                  .is_full = transition->has_new_payload || is_revived};
     if (status == HENGE_LEFT) {
         entry.class = GOSSIP_OWN;
