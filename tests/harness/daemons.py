@@ -16,8 +16,9 @@ from tests.harness.waiting import PATIENCE_S, Result, wait_for
 DEADLINE_S = 60  # of a DaemonTest, so that several cases can fail before CTest times out
 
 
-def henge(*arguments: object, tools: str = TOOLS) -> "subprocess.CompletedProcess[str]":
-    return subprocess.run([f"{tools}/henge", *map(str, arguments)], stdin=subprocess.DEVNULL,
+def henge(*arguments: object, tools: str = TOOLS,
+          text: str = "") -> "subprocess.CompletedProcess[str]":
+    return subprocess.run([f"{tools}/henge", *map(str, arguments)], input=text,
                           capture_output=True, text=True, timeout=PATIENCE_S)
 
 

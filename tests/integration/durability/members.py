@@ -1,8 +1,10 @@
 """Store processes, each in its own network namespace on one bridge, and their clients."""
 import array
+import json
 import os
 import subprocess
 
+from tests.harness.daemons import henge
 from tests.harness.process import Process, henge_variables
 from tests.harness.resp import Client, parse_info
 
@@ -63,6 +65,24 @@ class FileStore(Store):
 class Kv(Store):
     """A process of kv."""
     COPIES_REPORTED = 2
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.settings.setdefault("CONTROL", os.path.abspath(self.name + ".sock"))
+
+    def show(self, *command):
+        shown = henge("-s", self.settings["CONTROL"], *command, "--json")
+        assert shown.stdout, shown
+        return json.loads(shown.stdout)
+
+    def keys_that_need(self, members, keys):
+        """Returns the keys that have no quorum of owners without these members."""
+        names = {member.name for member in members}
+        shown = henge("-s", self.settings["CONTROL"], "lookup", "--stdin", "--count", 3,
+                      text="".join(f"k{key}\n" for key in keys))
+        lines = shown.stdout.splitlines()
+        assert len(lines) == len(keys), shown
+        return {key for key, line in zip(keys, lines) if len(names & set(line.split())) >= 2}
 
     def start(self, seeds):
         self.spawn(seeds, 7001, self.size)

@@ -18,6 +18,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.harness.namespaces import enter_bridged_network, heal, partition  # noqa: E402
 from tests.harness.process import logs_on_failure  # noqa: E402
+from tests.harness.resp import Error  # noqa: E402
 from tests.harness.waiting import until  # noqa: E402
 from members import FileStore, Kv  # noqa: E402
 
@@ -124,12 +125,17 @@ def run_partition(kind, check, program, majority, minority):
     start(members, members[:1])
     wait_for_ring(members)
     write(members[0], range(400), 1)
+    stranded = members[0].keys_that_need(smaller, range(800)) if kind is Kv else set()
+    assert stranded or kind is FileStore or len(smaller) < 2
     partition(member.name for member in smaller)
     wait_for_ring(larger, settled=False)
     if kind is FileStore:  # with kv's storage policy, a minority's ring keeps its size
         wait_for_ring(smaller, settled=False)
-    write(members[0], range(200, 800), 2)
+    write(members[0], set(range(200, 800)) - stranded, 2)
     wait_for_deletes()
+    if stranded:  # The one copy that is left of each may lack an acknowledged write.
+        replies = members[0].read(sorted(stranded))
+        assert all(isinstance(reply, Error) for reply in replies.values()), replies
     heal()
     check(members)
 

@@ -9,7 +9,6 @@
 
 Exit codes: 0 passed, 1 failed, 77 namespaces or nftables are not available here.
 """
-import json
 import os
 import signal
 import sys
@@ -31,9 +30,8 @@ REMOVAL_DELAY_S = 45  # of the nine members; the policy's other defaults apply
 
 class Member(Kv):
     def __init__(self, number, program, size, settings):
-        name = os.path.abspath(f"n{number}")
-        super().__init__(number, program, size, 0, settings | {
-            "RING_POLICY": "storage", "THREADS": 1, "DATA_DIR": name, "CONTROL": name + ".sock"})
+        super().__init__(number, program, size, 0,
+                         settings | {"RING_POLICY": "storage", "THREADS": 1})
         self.ring_version = None
 
     def start(self, seeds):
@@ -52,14 +50,10 @@ class Member(Kv):
         until(problem)
 
     def status(self):
-        shown = henge("-s", self.settings["CONTROL"], "status", "--json")
-        assert shown.stdout, shown
-        return json.loads(shown.stdout)
+        return self.show("status")
 
     def ring(self):
-        shown = henge("-s", self.settings["CONTROL"], "ring", "--json")
-        assert shown.returncode == 0, shown
-        return json.loads(shown.stdout)
+        return self.show("ring")
 
 
 class Cluster:
@@ -166,8 +160,12 @@ def zone_outage(cluster):
 
 
 def long_partition(cluster, writers):
-    """The two are in different zones, so they are a quorum for a ninth of the keys."""
+    """The two are in different zones, so they are a quorum for a ninth of the keys. The majority
+    cannot refill those, and must serve exactly the others."""
     minority, majority = cluster.members[:2], cluster.members[2:]
+    keys = range(200)
+    stranded = majority[0].keys_that_need(minority, keys)
+    assert stranded
     partition(names(minority))
     began = unchanged = time.monotonic()
 
@@ -178,7 +176,9 @@ def long_partition(cluster, writers):
             unchanged = asked
             return "no member has been removed"
     until(await_removal, interval_s=0.5)
-    cluster.settle(majority)
+    until(lambda: [member.name for member in majority if member.info()["members"] != len(majority)])
+    until(lambda: stranded ^ {key for key, reply in majority[0].read(keys).items()
+                              if isinstance(reply, Error)})
     attempts = [writer.attempts for writer in writers]
     until(lambda: any(writer.attempts < before + 200 for writer, before in zip(writers, attempts))
           and "the load has stalled")
