@@ -57,7 +57,7 @@ struct tally {
     const struct store_peer *blocker;  /* a holder that is down or silent */
     const struct store_peer *former;   /* a former owner that is refilling its disk */
     const struct store_peer *unfilled; /* a holder on a new disk, without has_quorum_writes */
-    bool has_refilling;                /* another holder is refilling its disk */
+    bool has_empty_disk;               /* another holder runs on one */
     uint8_t flags;                     /* those of all answers, and what this store would answer */
 };
 
@@ -76,6 +76,11 @@ static void add_outsiders(const struct henge_transfers *transfers, struct inquir
     }
 }
 
+/* It is refilling, or has yet to find a witness that would make it do so. */
+static bool is_on_empty_disk(const struct store_peer *peer) {
+    return peer->is_up && peer->marker.is_newcomer && !peer->marker.is_restored;
+}
+
 static void find_candidates(const struct henge_transfers *transfers, struct inquiry *inquiry,
                             struct tally *tally) {
     struct owner_peers *owners = &tally->owners;
@@ -88,7 +93,7 @@ static void find_candidates(const struct henge_transfers *transfers, struct inqu
         if (peer != transfers->self) {
             add_candidate(transfers, inquiry, peer);
             tally->unfilled = peer_is_unfilled(peer) ? peer : tally->unfilled;
-            tally->has_refilling |= peer_is_refilling(peer);
+            tally->has_empty_disk |= is_on_empty_disk(peer);
             tally->flags |= peer_lacks_known_disk(peer) ? ANSWER_DISK_ABSENT : 0;
             if (is_lost_former_owner(owners, peer)) {
                 tally->former = peer;
@@ -161,7 +166,7 @@ static bool count_missing_disks(const struct henge_transfers *transfers, const s
         tally->blocker = missing != nullptr || plan->has_enough_copies ? missing : tally->former;
     }
     return (missing != nullptr && has_all_answers) ||
-           (disk_is_refilling(&transfers->disk) && tally->has_refilling);
+           (disk_is_refilling(&transfers->disk) && tally->has_empty_disk);
 }
 
 static struct tally take_tally(const struct henge_transfers *transfers, struct inquiry *inquiry) {

@@ -3,7 +3,7 @@
  * refused disk and holders that cost the majority are health conditions. */
 #include "base/log.h"
 #include "core/diagnostics/condition_text.h"
-#include "services/transfers/transfers_internal.h"
+#include "services/transfers/vote_tally.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -317,6 +317,16 @@ static bool lacks_owners(const struct henge_transfers *transfers) {
            owners <= transfers->replicas / 2;
 }
 
+static bool has_yet_to_open(const struct henge_transfers *transfers,
+                            const struct store_peer *peer) {
+    return vote_tally_is_unplaced(transfers, peer) && !peer_is_paired(peer);
+}
+
+static bool lacks_answers(const struct henge_transfers *transfers) {
+    const struct vote_tally tally = vote_tally_count(transfers);
+    return !vote_tally_has_quorum(transfers, &tally);
+}
+
 /* The node has a majority, so no other condition explains why the store cannot serve. */
 static void report_holders(struct henge_transfers *transfers) {
     struct henge_condition_state state = {0};
@@ -326,6 +336,14 @@ static void report_holders(struct henge_transfers *transfers) {
     if (is_outvoted && roster_reaches_owners(transfers) &&
         write_names(transfers, is_former_owner, names) > 0) {
         describe_former_owners(transfers, names, &state);
+    } else if (transfers->disk.standing == STANDING_CHECKING && roster_reaches_owners(transfers) &&
+               write_names(transfers, has_yet_to_open, names) > 0 && lacks_answers(transfers)) {
+        CONDITION_CAUSE(&state,
+                        "this member's disk cannot be checked until more of these members have "
+                        "opened their transfers: %.130s",
+                        names);
+        CONDITION_REMEDY(&state, "wait for their engines to start, or see their logs; do not "
+                                 "evict them");
     } else if (lacks_owners(transfers) && roster_reaches_owners(transfers)) {
         CONDITION_CAUSE(&state,
                         "all keys are unavailable, because a quorum needs %u owners, and "
@@ -446,8 +464,8 @@ static void report_disk(struct henge_transfers *transfers) {
     if (is_due(transfers, awaits_majority, GRACE_NS, &transfers->reports.checking_ns)) {
         log_write(
             transfers->env->log, HENGE_LOG_WARN,
-            "%s cannot use its data until a majority of the owners has accepted its disk. Restart "
-            "the members that are down, or repair the network",
+            "%s cannot use its data until a majority of the owners has accepted its disk. Start "
+            "the members and engines that are down, or repair the network",
             transfers->self->name);
     }
     if (disk_is_refilling(disk) && !transfers->reports.has_refill) {

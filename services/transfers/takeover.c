@@ -43,17 +43,9 @@ void takeover_take_record(struct henge_transfers *transfers, struct disk_record 
 }
 
 /* A newcomer that has kept henge's files is a witness itself: they show that its name has served
- * on another disk, in a store that has more holders than that one. */
+ * on another disk. */
 static bool remembers_predecessor(const struct henge_transfers *transfers) {
-    if (!transfers->disk.is_newcomer || transfers->disk.trusted_generation == 0) {
-        return false;
-    }
-    for (uint32_t i = 0; i < transfers->peers.count; i++) {
-        if (peer_disk_is_holder(transfers->peers.all[i])) {
-            return true;
-        }
-    }
-    return false;
+    return transfers->disk.is_newcomer && transfers->disk.trusted_generation != 0;
 }
 
 /* A witness that was down may not know that the disk has been evicted or retired. */

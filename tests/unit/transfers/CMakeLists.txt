@@ -28,7 +28,7 @@ target_compile_definitions(test_state_file
 set(quorum_sources test_creation.c test_departures.c test_directories.c test_usable_copies.c
     test_cost.c test_metadata.c test_alarms.c test_takeover.c test_data_version.c
     test_old_disks.c test_quorum_writes.c test_retirement.c test_tidiness.c test_votes.c stores.c
-    test_successors.c test_overlap.c test_two_stores.c
+    test_successors.c test_overlap.c test_two_stores.c test_plain_disks.c
     ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
 henge_unit_test(test_quorum_writes TIER ci SANITIZED long
     SOURCES ${quorum_sources} LINK transfers simulation)

@@ -1,42 +1,9 @@
 /* When a new disk may speak for the data of its name (services/transfers/takeover.c). */
 #include "services/transfers/transfers_internal.h"
-#include "tests/unit/transfers/quorum_stores.h"
+#include "tests/unit/transfers/mounts.h"
 #include <stdio.h>
 
-static void init_takeover() {
-    init();
-    set_removal_delay(LONG_DELAY);
-}
-
 TestSuite(takeover, .init = init_takeover, .fini = stores_end, .timeout = STORES_LIMIT_S);
-
-/* Starts the stopped host on an empty directory, and keeps its files. */
-static void start_unmounted(int host, int seed) {
-    stores_copy_files(host, "", "real-");
-    stores_wipe(host);
-    start_empty(host, seed);
-}
-
-static void mount_and_restart(int host, int seed) {
-    stores_stop(host);
-    stores_wipe(host);
-    stores_copy_files(host, "real-", "");
-    start_with_disk(host, seed);
-}
-
-static void stop_all(int count) {
-    for (int i = 0; i < count; i++) {
-        stores_stop(i);
-    }
-}
-
-static void expect_all_complete(int count) {
-    run(30 * SECOND);
-    for (int i = 0; i < count; i++) {
-        cr_expect_eq(state_of(i), HENGE_TRANSFERS_COMPLETE, "h%d", i);
-        cr_expect_null(condition_of(hosts[i].node, "disks_missing"), "h%d", i);
-    }
-}
 
 static void expect_no_service(int host) {
     cr_expect_eq(state_of(host), HENGE_TRANSFERS_CHECKING, "h%d", host);
@@ -329,6 +296,43 @@ Test(takeover, nor_does_an_answer_from_another_empty_disk) {
 }
 
 /* The store has saved the restarts of the others, but the node has not. */
+Test(takeover, with_no_other_disk_left_the_wait_is_named_too) {
+    form(3);
+    stop_all(3);
+    start_empty(1, -1);
+    start_unmounted(2, 1);
+    start_unmounted(0, 1);
+    run(60 * SECOND);
+    expect_no_service(1);
+    cr_expect(has_cause(1, "disks_missing", "h1"));
+}
+
+static void expect_lone_wait(int host, const char *name) {
+    run(60 * SECOND);
+    expect_no_service(host);
+    cr_expect(has_cause(host, "disks_missing", name));
+    cr_assert_eq(give_up(name, nullptr), HENGE_OK);
+    expect_all_complete(1);
+}
+
+Test(takeover, nor_does_evicting_all_others_cover_a_new_database) {
+    form(3);
+    stop_all(3);
+    start_empty(0, -1);
+    run(40 * SECOND);
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h1"), HENGE_OK);
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h2"), HENGE_OK);
+    expect_lone_wait(0, "h0");
+}
+
+Test(takeover, nor_does_being_the_only_member) {
+    stores_options.replicas = 1;
+    form(1);
+    stores_stop(0);
+    start_empty(0, -1);
+    expect_lone_wait(0, "h0");
+}
+
 Test(takeover, an_eviction_applies_to_a_run_that_only_the_store_remembers) {
     form(3);
     for (int i = 1; i < 3; i++) {
@@ -348,16 +352,6 @@ Test(takeover, an_eviction_applies_to_a_run_that_only_the_store_remembers) {
     expect_all_complete(3);
 }
 
-/* h2 keeps its disk. */
-static void lose_two_of_three() {
-    form(3);
-    stop_all(3);
-    start_unmounted(0, -1);
-    start_unmounted(1, 0);
-    start_with_disk(2, 0);
-    run(60 * SECOND);
-}
-
 Test(takeover, two_missing_mounts_make_their_ranges_unavailable_until_one_returns) {
     lose_two_of_three();
     expect_no_service(0);
@@ -368,11 +362,6 @@ Test(takeover, two_missing_mounts_make_their_ranges_unavailable_until_one_return
     mount_and_restart(0, 2);
     expect_all_complete(3);
     cr_expect_eq(stores[0][0].discards, 0);
-}
-
-static enum henge_status give_up(const char *name, const char *other) {
-    const char *const names[] = {name, other};
-    return henge_node_give_up_disks(hosts[0].node, names, other != nullptr ? 2 : 1);
 }
 
 Test(takeover, or_until_an_operator_gives_them_up) {
@@ -424,20 +413,6 @@ Test(takeover, a_given_up_disk_is_refused_but_not_emptied) {
     cr_expect_eq(stores[0][0].deletes + stores[1][0].deletes, 0);
 }
 
-static void boot_before_the_mounts(int count) {
-    form(count);
-    stop_all(count);
-    for (int i = 0; i < count; i++) {
-        start_unmounted(i, i == 0 ? -1 : 0);
-    }
-    run(20 * SECOND);
-    for (int i = 0; i < count; i++) {
-        mount_and_restart(i, (i + 1) % count);
-        run(20 * SECOND);
-    }
-    expect_all_complete(count);
-}
-
 Test(takeover, members_that_boot_before_their_mounts_accept_the_real_disks) {
     boot_before_the_mounts(3);
 }
@@ -484,103 +459,5 @@ Test(takeover, a_lost_only_copy_has_to_be_given_up) {
     expect_no_service(2);
     cr_expect(has_cause(2, "disks_missing", "h2"));
     cr_assert_eq(give_up("h2", nullptr), HENGE_OK);
-    expect_all_complete(3);
-}
-
-/* --- Without has_quorum_writes --- */
-
-static void init_plain() {
-    init_takeover();
-    stores_options.has_quorum_writes = false;
-}
-
-TestSuite(plain_disks, .init = init_plain, .fini = stores_end, .timeout = STORES_LIMIT_S);
-
-static void expect_missing(int host, const char *name) {
-    run(60 * SECOND);
-    cr_expect_eq(stores_complete_share(host), 0);
-    for (int i = 0; i < 3; i++) {
-        cr_expect(has_cause(i, "disks_missing", name), "h%d", i);
-    }
-}
-
-static void lose_only_copy() {
-    stores_options.replicas = 1;
-    form(3);
-    stores_stop(2);
-    start_unmounted(2, 0);
-    expect_missing(2, "h2");
-}
-
-Test(plain_disks, a_lost_only_copy_is_unavailable_until_it_returns) {
-    lose_only_copy();
-    cr_expect_eq(stores_complete_share(0), 1);
-    mount_and_restart(2, 0);
-    expect_all_complete(3);
-}
-
-Test(plain_disks, or_is_given_up) {
-    lose_only_copy();
-    cr_expect_eq(give_up("h1", nullptr), HENGE_NOT_FOUND);
-    cr_assert_eq(give_up("h2", nullptr), HENGE_OK);
-    expect_all_complete(3);
-}
-
-Test(plain_disks, restarts_do_not_end_the_wait) {
-    lose_only_copy();
-    cut_power(3);
-    expect_missing(2, "h2");
-}
-
-Test(plain_disks, an_engine_need_not_say_that_its_disk_is_empty) {
-    stores_options.replicas = 1;
-    form(3);
-    stores_stop(2);
-    stores_wipe(2);
-    start_with_disk(2, 0);
-    expect_missing(2, "h2");
-}
-
-Test(plain_disks, one_disk_at_a_time_needs_no_command_while_a_copy_is_complete) {
-    form(3);
-    for (int i = 0; i < 3; i++) {
-        stores_stop(i);
-        start_unmounted(i, (i + 1) % 3);
-        expect_all_complete(3);
-    }
-    cut_power(3);
-    expect_all_complete(3);
-}
-
-Test(plain_disks, after_a_power_failure_none_is_and_each_disk_has_to_be_named) {
-    lose_two_of_three();
-    expect_missing(2, "h0");
-    cr_assert_eq(give_up("h0", nullptr), HENGE_OK);
-    expect_missing(2, "h1");
-    cr_assert_eq(give_up("h1", nullptr), HENGE_OK);
-    expect_all_complete(3);
-}
-
-Test(plain_disks, members_that_boot_before_their_mounts_serve_nothing_until_all_are_back) {
-    boot_before_the_mounts(3);
-}
-
-Test(plain_disks, a_new_member_replaces_no_disk) {
-    form(3);
-    start_empty(3, 0);
-    stores[3][0].is_stuck = true;
-    run(10 * SECOND);
-    cut_power(4);
-    expect_all_complete(4);
-}
-
-Test(plain_disks, a_store_in_memory_does_not_wait) {
-    stores_options.replicas = 1;
-    for (int i = 0; i < 3; i++) {
-        hosts[i].config.data_dir[0] = '\0';
-    }
-    form(3);
-    stores_stop(2);
-    start_empty(2, 0);
     expect_all_complete(3);
 }

@@ -30,6 +30,7 @@ static void start_with_one_place() {
     stores_open(0, 0, nullptr);
     run(10 * SECOND);
     cr_expect_eq(state_of(0), HENGE_TRANSFERS_CHECKING);
+    cr_expect(has_cause(0, "holders_missing", "h1"));
     stores_open(1, 0, nullptr);
     stores_open(2, 0, nullptr);
     run(30 * SECOND);
