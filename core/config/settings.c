@@ -343,10 +343,10 @@ static const struct setting settings[] = {
         "for TLS, kubernetes:///[NAMESPACE/]NAME or file:///PATH. Set it on at least three "
         "members, and none on every other member that owns keys. henged stores no data, so give it weight 0 in a cluster that does."),
     SETTING("topology.ca_file", topology_ca_file, path, "path, or empty", UNSET,
-            "CA certificates that verify the store. Set it if they are not those of the system "
-            "or of the pod's service account."),
+            "CA certificates that verify the topology store. Set it if they are not those of the "
+            "system or of the pod's service account."),
     SETTING("topology.cert_file", topology_cert_file, path, "path, or empty", UNSET,
-            "Client certificate for the store, in PEM format."),
+            "Client certificate for the topology store, in PEM format."),
     SETTING("topology.key_file", topology_key_file, path, "path, or empty", UNSET,
             "Private key of topology.cert_file. It must not be accessible to other users."),
     SETTING("topology.password_file", topology_password_file, path, "path, or empty", UNSET,
@@ -371,7 +371,8 @@ static const struct setting settings[] = {
     SETTING("topology.reuse_names", topology_reuse_names, yes_no, "yes | no", ALWAYS(0),
             "Lets a member that was drained, taken out or replaced join again without `henge "
             "topology in`, if it starts with an empty data_dir. Set it on the members that have "
-            "the store's URL if new members get the names of old ones, as in a StatefulSet."),
+            "the topology store's URL if new members get the names of old ones, as in a "
+            "StatefulSet."),
     NUMBER("topology.init_members", topology_init_members, 0, 65534, ALWAYS(0),
            "Initializes a new topology, or a new store with transfers, once it has this many "
            "members. Set it on all members to the number of servers that you start with, and "

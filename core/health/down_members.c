@@ -126,7 +126,7 @@ void down_members_check_forgetting(const struct henge_node *node,
     if (config->ring_forget_dead_ms != 0 && is_ignored) {
         log_write(&node->runtime->log, HENGE_LOG_WARN,
                   "%s: ring.forget_dead_ms is ignored, because this node has ring.policy = "
-                  "storage, a removal delay, ring.await_data or transfers; it is for caches only",
+                  "storage, a removal delay, ring.await_data or transfers",
                   node->config.name);
     }
 }

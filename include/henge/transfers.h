@@ -97,12 +97,12 @@ struct henge_transfers_options {
      * has_quorum_writes, it must exceed the time that gossip takes to reach all members. */
     uint32_t keep_ms;
     const char *role; /* only members of this role store data: one of ring.roles. NULL: all do */
-    /* The store holds no keys at this moment, so it needs no data_dir. Otherwise, unless data_dir
-     * has the state of the previous run, henge must assume that it holds keys anywhere, and every
-     * owner fetches all of its ranges from it once. Set this for a new or in-memory store,
-     * especially in a large cluster. If it is not true, the existing keys are neither handed off
-     * nor deleted. It counts as the loss of a disk, so do not set it merely because a store that
-     * has been in use has no keys. */
+    /* This member's database holds no keys at this moment, so it needs no data_dir. Otherwise,
+     * unless data_dir has the state of the previous run, henge must assume that it holds keys
+     * anywhere, and every owner fetches all of its ranges from it once. Set this for a new or
+     * in-memory database, especially in a large cluster. If it is not true, the existing keys are
+     * neither handed off nor deleted. It counts as the loss of a disk, so do not set it merely
+     * because a database that has been in use has no keys. */
     bool is_empty;
     bool omits_arrived; /* ignored: see maintains_arrived */
     uint8_t padding[6]; /* ignored */

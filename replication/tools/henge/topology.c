@@ -55,8 +55,8 @@ static int topology_show(int argc, char **argv) {
     static const struct argp argp = {
         .options = options,
         .parser = show_parse,
-        .doc = "Shows the epoch, the health of the store, the change in progress, and each "
-               "member's status, weight and transfer progress.",
+        .doc = "Shows the epoch, the health of the topology store, the change in progress, and "
+               "each member's status, weight and transfer progress.",
         .children = common_options_child};
     bool is_watching = false;
     command_parse(&argp, argc, argv, &is_watching);
@@ -133,10 +133,10 @@ static const struct change {
      "first: if they are only partitioned, a key can have two primaries. Asks for confirmation "
      "on a terminal."},
     {"recover", NOTHING,
-     "Rewrites a store that was wiped or restored from a backup, using the newest record among the "
+     "Rewrites a topology store that was wiped or restored from a backup, using the newest record among the "
      "members and an epoch far ahead. Every member must answer or be named with --lost. This is also the way out when most members are gone for good. "
      "Stop them first: if they are only partitioned, a key can have two primaries. It is "
-     "refused if this member's store is outdated but another coordinator's is current."},
+     "refused if this member's topology store is outdated but another coordinator's is current."},
 };
 
 #define LOST_QUESTION "Declare them lost?"
@@ -358,7 +358,7 @@ static const struct verb verbs[] = {
     {"replace", "OLD NEW", "give a failed member's ranges to a new member", topology_change},
     {"abort", "", "cancel the change in progress", topology_change},
     {"lost", "NAME...", "abandon the data of members that failed permanently", topology_change},
-    {"recover", "", "rewrite a store that was wiped or restored", topology_change},
+    {"recover", "", "rewrite a wiped or restored topology store", topology_change},
     {"export", "FILE", "save the record, before backing up all members", verb_topology_export},
     {"import", "FILE DIR...", "prepare restored data directories", verb_topology_import},
 };

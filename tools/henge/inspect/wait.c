@@ -393,7 +393,7 @@ int verb_wait(int argc, char **argv) {
          "This node is in the majority, no member is suspected, views and rings agree, no topology change or catch-up is in progress, every live owner has its data, and nothing has changed for 2 s",
          0},
         {"settled", OPTION_SETTLED, NULL, 0,
-         "Like --stable, and all members of the managed topology are up and its store is available",
+         "Like --stable, and all members of the managed topology are up and the topology store is available",
          0},
         {"serving", OPTION_SERVING, NULL, 0,
          "Every live member is serving. Add --alive N to also wait for members that are stopped",

@@ -64,10 +64,10 @@ static const struct wording {
         "henge cannot tell, because every member has restarted (for a restore, see "
         "docs/replication/backup.md)"},
     [ADVICE_GIVE_STORE] = {.joint = ". Then ", .text =
-        "restart {name} with topology.store set to the store's URL, because neither the store nor "
+        "restart {name} with topology.store set to a URL, because neither the topology store nor "
         "any coordinator has the topology"},
     [ADVICE_RESTART_FOR_RECOVERY] = {.joint = ". Then ", .text =
-        "restart {members}, because recovering the store needs every member"},
+        "restart {members}, because recovering the topology store needs every member"},
     [ADVICE_RECOVER_FORK] = {.joint = ". Then ", .text =
         "give all coordinators the same topology.store, and run 'henge topology recover'{loss}"},
     [ADVICE_RECOVER_STORE] = {.joint = ". Next, ", .text =
@@ -142,7 +142,7 @@ static const struct wording {
         "different clusters; if members have started without their volumes, {name} may have the "
         "right one"},
     [ADVICE_CORRECT_STORE_ACCESS] = {.text =
-        "correct the topology.store of {name}, or its access to the store; until then do not stop "
+        "correct the topology.store of {name}, or its access to that URL; until then do not stop "
         "{coordinator}, the only coordinator that is known to work"},
     [ADVICE_FINISH_RESTORE] = {.text =
         "finish the restore: start a repair on every member, and wait for it before letting "
@@ -168,7 +168,7 @@ static const struct wording {
     [ADVICE_ALSO_RESTART] = {.text = ". Also restart {members}"},
     [ADVICE_ALSO_REPAIR] = {.text = ". Also repair {members}"},
     [ADVICE_ALSO_CHECK_COORDINATORS] = {.text =
-        ". No coordinator is reachable, so check that some member has the store's URL"},
+        ". No coordinator is reachable, so check that some member has the topology store's URL"},
     [ADVICE_MOUNT_FIRST] = {.text =
         ". To lose less, first restart {members} with {its|their} original data_dir"},
     [ADVICE_KEEP_LAST_COPY] = {.text =
