@@ -34,7 +34,7 @@ int planted(int which, ...) {
     return va_arg(arguments, int);
 }
 END
-expect 1 "valist.Unterminated" tools/dev/checks/static --tidy base/clock.c ring/planted.c
+expect 1 "security.VAList" tools/dev/checks/static --tidy base/clock.c ring/planted.c
 cat >ring/planted.c <<'END'
 int planted(int which);
 int planted(int which) {

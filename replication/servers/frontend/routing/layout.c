@@ -130,7 +130,6 @@ __attribute__((format(printf, 2, 3))) static void print(struct buffer *text, con
                                                         ...) {
     va_list arguments;
     va_start(arguments, format);
-    /* A false report, despite va_start. NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized) */
     text->end += (size_t)vsnprintf(buffer_reserve(text, LINE_BYTES), LINE_BYTES, format, arguments);
     va_end(arguments);
 }

@@ -24,7 +24,6 @@ void server_log(enum henge_log_level level, const char *format, ...) {
     char text[2 * HENGE_REASON_BYTES];
     va_list arguments;
     va_start(arguments, format);
-    /* A false report, despite va_start. NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized) */
     vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     for (char *rest = text, *line; (line = strsep(&rest, "\n")) != NULL;) {
