@@ -136,6 +136,7 @@ static bool parse_value(const struct parser *parser, enum field field, char *tex
         return field == STATE ? parse_state(parser, text, member)
                               : parse_choices(parser, text, member);
     }
+    /* cppcheck-suppress arrayIndexOutOfBoundsCond ; FIELDS is a count, and never passed */
     const bool is_valid = parse_number(parser, field_names[field], text, 0, UINT16_MAX, &number);
     *(field == WEIGHT ? &member->weight : &member->vnodes) = (uint16_t)number;
     return is_valid;

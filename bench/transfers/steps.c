@@ -233,7 +233,7 @@ static void print_progress(const struct run *run, const struct step_cost *cost) 
 
 struct costs steps_run(const struct cluster_shape *shape) {
     struct run run = {.shape = shape, .clients = clients_of(shape)};
-    struct costs costs;
+    struct costs costs = {};
     cluster_create(shape);
     for (run.step = 0; run.step < STEPS; run.step++) {
         double seconds;

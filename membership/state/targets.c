@@ -245,6 +245,7 @@ uint32_t targets_successors(struct node_state *state, uint32_t sent, bool has_fi
     }
     near = take(recipients_of(state, true, near_sent + near, &scratch), population(state, true),
                 near_sent, near, slots_out);
+    /* cppcheck-suppress uninitvar ; `far` is 0 unless they have been filled */
     memcpy(slots_out + near, far_slots, far * sizeof(*far_slots));
     return near + far;
 }

@@ -34,7 +34,8 @@ static void add_holders(const struct henge_transfers *transfers, const struct st
                &entry->range, &owners);
     peer_table_cut(&transfers->peers, &entry->range);
     /* Holders that are down come first, because the others can answer directly. */
-    for (int is_up = 0; is_up <= ((entry->flags & ANSWER_COMPLETE) == 0); is_up++) {
+    const int passes = (entry->flags & ANSWER_COMPLETE) != 0 ? 1 : 2;
+    for (int is_up = 0; is_up < passes; is_up++) {
         struct holder_walk walk = holder_walk_of(&transfers->peers, &owners, entry->range);
         for (const struct store_peer *peer; (peer = holder_walk_next(&walk)) != NULL;) {
             if (peer != transfers->self && peer_lacks_known_disk(peer)) {

@@ -77,7 +77,8 @@ struct disk_record store_testimony_record(const struct store_header *header,
     record.is_holder = (flags & RECORD_HOLDER) != 0;
     record.is_gone = (flags & RECORD_GONE) != 0;
     record.knows_loss = (flags & RECORD_KNOWS_LOSS) != 0;
-    return entries.failed ? (struct disk_record){} : record;
+    const struct disk_record nothing = {};
+    return entries.failed ? nothing : record;
 }
 
 static bool is_known_kind(uint8_t kind) {

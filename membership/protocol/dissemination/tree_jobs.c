@@ -98,7 +98,7 @@ bool tree_jobs_watch(struct tree_jobs *jobs, struct node_state *state,
     }
     job->peer = is_relayed ? request->peer : sender;
     jobs->sender.proven_relay = is_relayed ? sender : jobs->sender.proven_relay;
-    if (!tree_delivery_add(state, job, (struct tree_piece){}, job->peer)) {
+    if (!tree_delivery_add(state, job, (struct tree_piece){.members = 0}, job->peer)) {
         return false;
     }
     /* Usually the head has finished by then, and one CHECK is enough. */

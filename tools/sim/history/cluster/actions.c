@@ -172,6 +172,7 @@ void act_import(struct cluster *cluster, enum role role, uint32_t size, bool has
         machine_set_side(&others[i]->machine, side);
         boot(cluster, others[i]);
     }
+    /* cppcheck-suppress uninitvar ; it ignores the assertion about `size` */
     cluster_note(cluster, "  start another cluster of %s to %s", others[0]->machine.name,
                  others[size - 1]->machine.name);
     cluster_wait(cluster, ESTABLISHED_PERIODS);
