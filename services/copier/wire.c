@@ -2,7 +2,7 @@
 #include "services/copier/wire.h"
 #include "base/bytes.h"
 
-enum { VERSION = 1 };
+enum { PAGE_FORMAT = 1 };
 
 static void cursor_put(struct bytes_writer *writer, const uint64_t cursor[HENGE_CURSOR_WORDS]) {
     for (size_t i = 0; i < HENGE_CURSOR_WORDS; i++) {
@@ -19,7 +19,7 @@ static void cursor_get(struct bytes_reader *reader, uint64_t cursor_out[HENGE_CU
 size_t page_request_encode(const struct page_request *request,
                            uint8_t out[PAGE_REQUEST_BYTES_MAX]) {
     struct bytes_writer writer = bytes_writer_of(out, PAGE_REQUEST_BYTES_MAX);
-    bytes_put_u16(&writer, VERSION);
+    bytes_put_u16(&writer, PAGE_FORMAT);
     bytes_put_u16(&writer, request->has_digest);
     bytes_put_u32(&writer, request->ranges_count);
     bytes_put_u64(&writer, request->store);
@@ -41,7 +41,7 @@ bool page_request_decode(const void *bytes, size_t size, struct page_request *re
     request_out->digest = bytes_get_u64(&reader);
     cursor_get(&reader, request_out->cursor);
     const size_t count = request_out->ranges_count;
-    bool is_valid = version == VERSION && count > 0 && count <= PAGE_RANGES_MAX &&
+    bool is_valid = version == PAGE_FORMAT && count > 0 && count <= PAGE_RANGES_MAX &&
                     bytes_left(&reader) == 16 * count;
     for (size_t i = 0; is_valid && i < count; i++) {
         struct henge_hash_range *range = &request_out->ranges[i];

@@ -5,14 +5,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#define PREFIX "store-"
+#define STORE_PREFIX "store-"
 
 enum { ID_DIGITS = 8, CHECKSUM_BYTES = 8 };
 
 struct data_file store_file_named(const struct henge_config *config, uint32_t role_id,
                                   uint32_t name_id, const char *extension,
                                   char suffix[STORE_SUFFIX_BYTES]) {
-    (void)snprintf(suffix, STORE_SUFFIX_BYTES, PREFIX "%08" PRIx32 "%s",
+    (void)snprintf(suffix, STORE_SUFFIX_BYTES, STORE_PREFIX "%08" PRIx32 "%s",
                    (uint32_t)hash64_pair(role_id, name_id), extension);
     return (struct data_file){
         .directory = config->data_dir, .name = config->name, .suffix = suffix};
@@ -26,10 +26,10 @@ struct data_file store_file_of(const struct henge_transfers *transfers, const ch
 
 size_t store_file_owner_bytes(const char *file_name) {
     const char *dot = strrchr(file_name, '.');
-    if (dot == NULL || strncmp(dot + 1, PREFIX, strlen(PREFIX)) != 0) {
+    if (dot == NULL || strncmp(dot + 1, STORE_PREFIX, strlen(STORE_PREFIX)) != 0) {
         return 0;
     }
-    const char *id = dot + 1 + strlen(PREFIX);
+    const char *id = dot + 1 + strlen(STORE_PREFIX);
     const bool has_id = strlen(id) == ID_DIGITS && strspn(id, "0123456789abcdef") == ID_DIGITS;
     return has_id ? (size_t)(dot - file_name) : 0;
 }
