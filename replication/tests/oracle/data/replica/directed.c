@@ -137,6 +137,7 @@ static void late_barrier(void) {
 
 /* The next primary's disk is still applying a write of the last one. */
 static void slow_write(void) {
+    stage_announce_failure();
     stage_hold_streams(stage.first, stage.third);
     stage_pause_effects(stage.second, CALL_MERGE);
     stage_begin(stage.first, ACTION_PUT, 0);
@@ -350,7 +351,7 @@ static void late_drop(void) {
 
 /* The answer to a repair arrives after the member has dropped the range. */
 static void late_repair(void) {
-    stage_pause_effects(stage.outsider, CALL_SCAN);
+    stage_pause_effects(stage.outsider, CALL_MERGE);
     stage_drain(stage.third);
     world_run(2000); /* for the other members' fetches */
     stage_plant(stage.third, nothing);

@@ -57,15 +57,15 @@ static void page_in_gap(void) {
 
 /* --- The next primary has missed the key's creation --- */
 
-static void miss_creation(void) {
+static void erase_and_hold_reviews(void) {
     stage_erase();
     AWAIT(recovery_is_done());
     recovery_hold_reviews(true);
-    stage_miss(stage.second);
 }
 
 static void page_without_list(void) {
-    miss_creation();
+    erase_and_hold_reviews();
+    stage_miss(stage.second);
     member_stop(stage.first, STOP_CRASH, NEVER);
     stage_reboot(stage.third);
     recovery_delay_rescans(stage.third, 10000);
@@ -78,7 +78,9 @@ static void page_without_list(void) {
 
 /* The former primary stays marked down but reachable, so the key can be settled in this epoch. */
 static void list_missed_creation(void) {
-    miss_creation();
+    erase_and_hold_reviews();
+    stage_announce_failure();
+    stage_miss(stage.second);
     stage_depose_secretly();
     world.deaf = store_faults.unreachable = 0;
     stage_release_streams();

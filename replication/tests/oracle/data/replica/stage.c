@@ -90,6 +90,13 @@ static void set_health(struct member *member, enum henge_health health) {
     require(henge_node_set_health(member->machine.node, health), "henge_node_set_health");
 }
 
+void stage_announce_failure(void) {
+    trace(stage.first, "FAULT reports that it is failing");
+    set_health(stage.first, HENGE_FAILING);
+    world_run(1750); /* the coordinators wait for two seconds */
+    PRECONDITION(stage_primary(stage.first) == stage.first);
+}
+
 void stage_deafen(void) {
     trace(stage.first, "FAULT reports that it is failing, and hears nothing");
     world.deaf = store_faults.unreachable = set_of(stage.first->index);

@@ -51,8 +51,11 @@ void stage_plant(const struct member *member, struct copy copy);
 struct member *stage_primary(const struct member *observer);
 /* Makes the others replace the first owner as the primary, of which it does not learn. */
 void stage_depose_secretly(void);
+/* Gives that a head start. Call it before faults for which another owner could be blamed first,
+ * which happens if the first owner is also the first coordinator, so that the second has to act. */
+void stage_announce_failure(void);
 void stage_await_successor(void);
-/* The first half of that. */
+/* The first half of stage_depose_secretly. */
 void stage_deafen(void);
 /* Undoes it. */
 void stage_restore(void);
