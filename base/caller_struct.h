@@ -52,6 +52,7 @@ static inline bool caller_struct_is_known(const void *caller, size_t own_bytes) 
     }
     const char *bytes = caller;
     for (size_t i = own_bytes; i < caller_struct_size(caller); i++) {
+        /* NOLINTNEXTLINE(*ArrayBound): the caller's struct is as large as it says */
         if (bytes[i] != 0) {
             return false;
         }

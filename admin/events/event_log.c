@@ -118,6 +118,7 @@ static void member_message(const struct henge_event *event, const struct event_d
     char where[HENGE_ADDRESS_TEXT_BYTES + HENGE_LABEL_BYTES + 16];
     snprintf(where, sizeof(where), " (%s%s%s)", henge_address_format(&event->address, address),
              details->zone[0] != '\0' ? ", zone " : "", details->zone);
+    /* NOLINTNEXTLINE(*ArrayBound): message_of passes only these types */
     const struct verb *verb = &verbs[event->type];
     if (event->type == HENGE_MEMBER_JOINED) {
         joined_message(event, details, where, text_out, bytes);

@@ -277,6 +277,7 @@ static bool side_measure(struct side *side, size_t owners, struct reason *reason
 }
 
 static bool side_build(struct side *side, const struct ring_plan *plan, struct reason *reason) {
+    /* NOLINTNEXTLINE(*unix.Malloc): side_deinit frees the members */
     const enum henge_status status =
         henge_ring_build(plan->parameters, side->members, side->count, &side->ring);
     return status == HENGE_OK ||

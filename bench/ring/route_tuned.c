@@ -17,6 +17,7 @@ static void hash_keys(const struct henge_key *keys, size_t count, uint64_t *hash
     kernel = kernel != NULL ? kernel : ring_kernel_best();
     for (size_t at = 0; at < count; at += GROUP_HASHES) {
         const size_t size = count - at < GROUP_HASHES ? count - at : GROUP_HASHES;
+        /* NOLINTNEXTLINE(*ArrayBound): there are `count` keys */
         kernel->hash_keys(&keys[at], size, &hashes_out[at]);
     }
 }

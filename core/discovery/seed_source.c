@@ -8,6 +8,7 @@
  * output, can outlive henge_close until the program exits or times out, so the library must not be
  * unloaded in the meantime. */
 #include "core/discovery/seed_source.h"
+#include "base/assert.h"
 #include "base/clock.h"
 #include "base/plain_text.h"
 #include "core/config/config.h"
@@ -281,6 +282,7 @@ static void host_resolve(const char *seed, struct output *out) {
 static void drop_other_family(struct output *out) {
     const uint8_t family = out->query->family;
     size_t kept = 0;
+    ASSERT(out->count == 0 || out->addresses != nullptr);
     for (size_t i = 0; i < out->count; i++) {
         if (family == 0 || out->addresses[i].family == family) {
             out->addresses[kept++] = out->addresses[i];

@@ -35,7 +35,7 @@ static enum henge_status read_text(int fd, char *text_out, size_t capacity) {
             return HENGE_SYSTEM;
         }
     }
-    if (used == capacity || memchr(text_out, '\0', used) != NULL) {
+    if (used >= capacity || memchr(text_out, '\0', used) != NULL) {
         return HENGE_CORRUPT;
     }
     text_out[used] = '\0';

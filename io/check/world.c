@@ -75,9 +75,14 @@ static void on_sent(void *context, struct buffer *buffer, int error) {
     buffer_give(buffer); /* asserts if a double completion overfills the pool */
 }
 
+/* A failed expectation may return, so even a wrong ID must stay within the array. */
+static struct world_stream *stream_in_slot(struct world *world, uint32_t id) {
+    return &world->streams[stream_id_slot(id) % WORLD_STREAMS_MAX];
+}
+
 static void begin(struct world *world, uint32_t endpoint, uint32_t id, bool is_accepted) {
     WORLD_EXPECT(world, id != TRANSPORT_NO_STREAM);
-    struct world_stream *stream = &world->streams[stream_id_slot(id)];
+    struct world_stream *stream = stream_in_slot(world, id);
     WORLD_EXPECT(world, stream->id != id);
     *stream = (struct world_stream){.id = id, .endpoint = endpoint, .is_accepted = is_accepted};
 }
@@ -329,7 +334,7 @@ void world_recycle_held(struct world *world) {
 }
 
 struct world_stream *world_stream(struct world *world, uint32_t id) {
-    struct world_stream *stream = &world->streams[stream_id_slot(id)];
+    struct world_stream *stream = stream_in_slot(world, id);
     WORLD_EXPECT(world, stream->id == id);
     return stream;
 }

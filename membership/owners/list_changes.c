@@ -27,6 +27,7 @@ static void count_slot(struct owner_list *list, struct node_state *state, uint32
         return;
     }
     const enum group innermost = owner_list_group_of_slot(list, slot);
+    /* NOLINTNEXTLINE(*NullDereference): a live member has a record */
     const uint64_t hash = (uint64_t)delta * member_at(state, slot)->record->name_hash;
     list->live_digest += innermost >= GROUP_OWNERS ? hash : 0;
     list->newcomers_digest += innermost == GROUP_OWNERS ? hash : 0;

@@ -48,6 +48,7 @@ static double load_per_point(const struct shape *shape, uint64_t zone_points,
     if (replication.replicas >= shape->zones && !replication.has_even_zones) {
         return one_copy + (replication.replicas - shape->zones) / (double)shape->points;
     }
+    ASSERT(shape->zones > 0);
     const uint32_t full_rounds = replication.replicas / shape->zones;
     double drawn = 0;
     uint64_t undrawn_points = shape->points;

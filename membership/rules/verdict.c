@@ -4,6 +4,7 @@
 
 enum side side_since(const struct side_history *history, uint64_t since_ns) {
     enum side side = SIDE_MINORITY;
+    /* NOLINTNEXTLINE(*ArrayBound): `current` is a side, so at most the last one */
     while (side < history->current && history->healed_ns[side] <= since_ns) {
         side++;
     }

@@ -7,10 +7,11 @@
 
 int startup_failed(const char *what, enum henge_status status, const char *reason) {
     do {
-        const int bytes = (int)strcspn(reason, "\n");
+        const char *end = strchrnul(reason, '\n');
+        const int bytes = (int)(end - reason);
         admin_log(HENGE_LOG_ERROR, "%s: %s%s%.*s", what, henge_status_text(status),
                   bytes > 0 ? ": " : "", bytes, reason);
-        reason += bytes + (reason[bytes] == '\n');
+        reason = end + (*end == '\n');
     } while (reason[0] != '\0');
     return status == HENGE_INVALID ? DAEMON_EXIT_USAGE : DAEMON_EXIT_FAILURE;
 }

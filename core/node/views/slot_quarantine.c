@@ -129,7 +129,7 @@ static void verify_view(const struct henge_view *view, const struct slot_map *ma
     for (uint32_t i = 0; view != NULL && i < view->count; i++) {
         const struct view_member *member = view_member_at(view, i);
         const uint32_t shown = slot_map_shown(map, view_local_slot(view, i));
-        ASSERT(view_member_in_slot(view, shown) == member);
+        ASSERT(member != nullptr && view_member_in_slot(view, shown) == member);
         ASSERT(map->names->all[shown].hash == member->record->name_hash);
     }
 }

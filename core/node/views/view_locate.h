@@ -25,6 +25,7 @@ static inline void endpoint_entry_fill(const struct record *record,
 
 /* An installed or managed ring may have owners that the view does not list. */
 static inline bool view_lists_slot(const struct henge_view *view, uint32_t slot) {
+    /* NOLINTNEXTLINE(*ArrayBound): search_all derives the view from a member of it */
     return slot < view->slots && view->index_by_slot[slot] != 0;
 }
 

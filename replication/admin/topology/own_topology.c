@@ -328,7 +328,7 @@ static json_t *plan_reply(struct own_topology *own, const struct change_list *li
 }
 
 json_t *own_topology_plan(struct own_topology *own, uint64_t client, const json_t *request) {
-    struct change_list list;
+    struct change_list list = {};
     json_t *error = changes_parse(request, &list);
     (void)client;
     return error != NULL ? error
@@ -355,7 +355,7 @@ static json_t *no_store_error(const struct own_topology *own) {
 }
 
 static json_t *change_start(struct own_topology *own, uint64_t client, const json_t *request) {
-    struct change_list list;
+    struct change_list list = {};
     char reason[HENGE_REASON_BYTES] = "";
     const int64_t timeout_ms = json_number(request, "timeout_ms", 0);
     json_t *error = changes_parse(request, &list);
@@ -386,7 +386,7 @@ static json_t *change_start(struct own_topology *own, uint64_t client, const jso
 
 /* The plan comes first, because it must not see the change. */
 json_t *own_topology_change(struct own_topology *own, uint64_t client, const json_t *request) {
-    struct change_list list;
+    struct change_list list = {};
     json_t *error = changes_parse(request, &list);
     if (error != NULL) {
         return error;

@@ -32,8 +32,14 @@ struct member {
     uint64_t acknowledged;
 };
 
+[[noreturn]] void failover_abort(const char *message);
+
 /* Exits with this message unless the condition holds. */
-void require(bool holds, const char *message);
+static inline void require(bool holds, const char *message) {
+    if (!holds) {
+        failover_abort(message);
+    }
+}
 
 /* Without a `store_path`, the member has no topology. */
 void member_open(struct member *member, struct henge_node *node, const char *store_path,

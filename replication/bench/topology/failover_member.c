@@ -8,11 +8,9 @@
 
 enum { TIMEOUT_MS = 20000 }; /* so long that only henge can end the wait for a silent member */
 
-void require(bool holds, const char *message) {
-    if (!holds) {
-        fprintf(stderr, "henge bench failover: %s\n", message);
-        _exit(1);
-    }
+void failover_abort(const char *message) {
+    fprintf(stderr, "henge bench failover: %s\n", message);
+    _exit(1);
 }
 
 void member_open(struct member *member, struct henge_node *node, const char *store_path,

@@ -171,6 +171,7 @@ static void members_print(const json_t *members, size_t rows_max, FILE *out) {
         return;
     }
     for (size_t i = 0; i < count; i++) {
+        /* NOLINTNEXTLINE(*ArrayBound): calloc has succeeded */
         sorted[i] = json_array_get(members, i);
     }
     qsort((void *)sorted, count, sizeof(const json_t *), member_compare);

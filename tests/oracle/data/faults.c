@@ -1,5 +1,6 @@
 /* tests/oracle/data/faults.c - see faults.h. */
 #include "tests/oracle/data/faults.h"
+#include "base/assert.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/only.h"
 #include "tests/oracle/data/network.h"
@@ -417,6 +418,7 @@ void faults_end(void) {
         }
     }
     if (world.installed_version > 0) {
+        ASSERT(anchor != nullptr);
         install(anchor, roll(2) == 0 ? RING_PLAIN : RING_NONE, faults_staying());
     }
 }

@@ -151,6 +151,7 @@ struct entry *ledger_check_arrival(struct member *receiver,
     }
     const uint32_t index = (uint32_t)(entry - oracle.entries), bit = 1u << number_of(receiver);
     const int sender = member_in_slot(receiver, event->slot);
+    /* NOLINTNEXTLINE(*ArrayBound): entry_of has checked the index */
     expect(event->type == types[entry->kind] && event->payload_bytes == entry->bytes &&
                (sender == entry->sender || event->slot == HENGE_NO_SLOT),
            INTEGRITY, "message %u has the wrong type, size or sender", index);

@@ -1,4 +1,5 @@
 /* The tree, in virtual time: what a new record costs, and that it arrives within the bound. */
+#include "base/assert.h"
 #include "membership/membership_internal.h"
 #include "membership/wire/message.h"
 #include "tests/sim/stage.h"
@@ -55,7 +56,8 @@ static void both_ways(uint8_t kind, struct sim_hosts one, struct sim_hosts other
  * unless either side has crashed. */
 static void stream_within_bound(uint32_t updates, uint64_t gap_ns) {
     const uint32_t hosts = stage.settings.hosts, behind = (uint32_t)(bound_ns() / gap_ns);
-    uint32_t versions[updates];
+    uint32_t versions[updates] = {};
+    ASSERT(hosts > 0);
     for (uint32_t i = 0; i < updates + behind; i++) {
         for (uint32_t host = 0; host < hosts && i >= behind; host++) {
             const uint32_t origin = (i - behind) % hosts;

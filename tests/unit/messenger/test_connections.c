@@ -283,7 +283,7 @@ Test(messenger, backpressure_keeps_a_connection_open_until_it_is_dropped, .init 
      .fini = end, .timeout = WORLD_CASE_S) {
     static const uint8_t payload[32 << 20];
     const struct henge_message message = message_of(payload, sizeof(payload));
-    struct henge_message_event event;
+    struct henge_message_event event = {};
     echo();
     cr_assert_eq(henge_request(world.messengers[CLIENT], &message, NULL), HENGE_OK);
     cr_assert_not(client_waits(8000, &event), "%s", henge_status_text(event.status));

@@ -139,8 +139,8 @@ Test(health, a_drained_member_that_returns_is_reported_until_it_is_activated) {
     stores_run(5000);
     stores_start(3, 0);
     stores_run(20000);
-    cr_assert_not_null(condition_of(hosts[3].node, "drained"));
-    cr_expect(strstr(condition_of(hosts[3].node, "drained")->remedy, "henge activate") != NULL);
+    const struct henge_condition_state *drained = condition_of(hosts[3].node, "drained");
+    cr_assert(drained != nullptr && strstr(drained->remedy, "henge activate") != nullptr);
     cr_assert_eq(henge_node_set_ring_state(hosts[3].node, HENGE_RING_ACTIVE), HENGE_OK);
     stores_settle();
     cr_expect_null(condition_of(hosts[3].node, "drained"));

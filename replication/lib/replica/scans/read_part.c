@@ -326,6 +326,7 @@ static bool is_ready(struct henge_shard *shard, const struct key_queue *queue, s
 /* The quorum is taken again, because it must be from the same view as the end of the scan. */
 static void scan(struct henge_shard *shard, struct task *task) {
     struct part *part = LIST_ITEM(task, struct part, task);
+    /* NOLINTNEXTLINE(*ArrayBound): the task is embedded in the part */
     struct key_queue *queue = part->queue;
     if (henge_quorum_begin(shard->view, queue->hash, &queue->quorum) != HENGE_OK) {
         queue_retry(shard, queue);

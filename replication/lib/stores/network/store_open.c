@@ -92,7 +92,7 @@ enum henge_status henge_store_validate(const struct henge_config *config, char *
         return store_explain(HENGE_INVALID, reason_out, reason_bytes,
                              "config must not be NULL, and size_bytes must be set");
     }
-    struct henge_topology_store store;
+    struct henge_topology_store store = {};
     const enum henge_status status =
         open_configured(config, true, &store, reason_out, reason_bytes);
     if (status == HENGE_OK && store.close != NULL) {

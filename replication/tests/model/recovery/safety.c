@@ -39,6 +39,7 @@ void violate(const char *violation) {
 }
 
 static bool is_committed(int key, struct record record) {
+    /* NOLINTNEXTLINE(*ArrayBound): a record with a version has a write */
     return record.version == 0 || world.histories[key].writes[record.write].is_committed;
 }
 

@@ -147,6 +147,7 @@ static void expect_delivery_to_primary(struct fleet *fleet, struct henge_messeng
         .size_bytes = sizeof(message), .target = HENGE_TO_PRIMARY, .hash = fleet->hashes[key]};
     const struct delivery delivery = deliver(fleet, messengers, &message);
     cr_assert_eq(delivery.status, HENGE_OK);
+    /* NOLINTNEXTLINE(*ArrayBound): a failed cr_assert does not return */
     cr_assert(fleet->members[delivery.receiver].tokens[key] != 0, "key %u went astray", key);
 }
 

@@ -1,5 +1,6 @@
 /* tools/sim/history/operator/maintenance.c - see maintenance.h. */
 #include "tools/sim/history/operator/maintenance.h"
+#include "base/assert.h"
 #include "base/min_max.h"
 #include "tools/sim/history/cluster/actions.h"
 #include "tools/sim/history/operator/choices.h"
@@ -178,6 +179,7 @@ void maintain_scale_in(struct cluster *cluster) {
     struct random *random = &cluster->random;
     const struct servers group = any_group(cluster);
     const uint32_t count = between(random, 1, (group.count + 1) / 2);
+    ASSERT(count <= group.count);
     const bool leaves = !is_whole(cluster) || chance(random, 60);
     const enum stop stop = leaves ? STOP_LEAVE : between(random, STOP_TERM, STOP_POWER);
     const uint32_t gap_ms = any_gap_ms(cluster);

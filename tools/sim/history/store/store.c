@@ -1,5 +1,6 @@
 /* tools/sim/history/store/store.c - see store.h. */
 #include "tools/sim/history/store/store.h"
+#include "base/assert.h"
 #include "base/clock.h"
 #include "base/hash.h"
 #include "tools/sim/history/cluster/actions.h"
@@ -361,6 +362,7 @@ void store_review(struct store *store) {
     store_judge_availability(store);
     store->has_outage = false;
     const struct servers side = cluster_side(store->cluster, 0);
+    ASSERT(side.count > 0);
     uint64_t stored[STORE_KEYS] = {0};
     for (uint32_t i = 0; i < side.count; i++) {
         const uint64_t keys = keys_of(&side.all[i]->machine, side.all[i]->machine.name);

@@ -1,5 +1,6 @@
 /* replication/tests/oracle/data/replica/expiry.c - see expiry.h. */
 #include "replication/tests/oracle/data/replica/expiry.h"
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/map.h"
@@ -91,6 +92,7 @@ void expiry_tick(void) {
 
 /* A value has one expiry time, on all copies and in all results. */
 static void observe(uint32_t value, uint64_t expires_ms) {
+    ASSERT(value < VALUES_MAX);
     if (expiry_of[value] == UNKNOWN_MS && expires_ms != 0) {
         expiry_of[value] = expires_ms;
     } else if (expiry_of[value] != expires_ms) {
@@ -133,7 +135,7 @@ const struct henge_terms *expiry_terms(struct client_operation *operation) {
                                         : 0;
     if (action == ACTION_PUT) {
         const uint32_t value = values_make(operation, operation->seen);
-        require(value < VALUES_MAX ? HENGE_OK : HENGE_FULL, "the table of values");
+        ASSERT(value < VALUES_MAX);
         operation->terms.ttl_ms = ttl_ms;
         expiry_of[value] = expires ? UNKNOWN_MS : 0;
         earliest_of[value] = clocks_earliest_ms() + ttl_ms;
@@ -158,7 +160,7 @@ void expiry_update(const struct client_operation *operation, struct henge_update
         is_expired(info.expires_ms, info.now_ms)) {
         fail(FAILURE_API, "operation %u sees an expired value, or a wrong version", operation->id);
     }
-    require(value < VALUES_MAX ? HENGE_OK : HENGE_FULL, "the table of values");
+    ASSERT(value < VALUES_MAX);
     /* A disputed time may hide the expiry time that the key keeps. */
     const uint64_t kept_ms = info.expires_ms == info.now_ms ? UNKNOWN_MS : info.expires_ms;
     expiry_of[value] = operation->ttl_ms == 0            ? kept_ms
@@ -244,7 +246,7 @@ static uint64_t take_expiry(struct henge_record *record) {
 void expiry_decode(uint32_t member, uint32_t key, struct henge_record record, struct copy *copy) {
     copy->expires_ms = take_expiry(&record);
     copy->value = value_decode(key, record.value, record.value_bytes);
-    require(copy->value < VALUES_MAX ? HENGE_OK : HENGE_FULL, "the table of values");
+    ASSERT(copy->value < VALUES_MAX);
     if (copy->expires_ms != 0 && !(expiry_is_allowed(member) && store_has_enabled_expiry())) {
         fail(FAILURE_API, "m%u stores an expiry time before all members support it", member);
     }
