@@ -259,6 +259,7 @@ int main(int argc, char **argv) {
         }
     }
     (void)alarm(0);
+    (void)signal(SIGCHLD, SIG_DFL); /* a later child, such as a leak checker, is no member */
     if (json || report_shows_all()) {
         print_rows(rounds, threads, json);
     } else {

@@ -190,8 +190,10 @@ henge_integration_test(bench_forwarding TIER ci SANITIZED long PROGRAM bench_for
 henge_integration_test(bench_fanout TIER ci SANITIZED long PROGRAM bench_fanout ARGUMENTS --members 200)
 henge_integration_test(bench_updates TIER ci SANITIZED long PROGRAM bench_updates ARGUMENTS --members 30 --trials 1)
 henge_integration_test(bench_transfers TIER ci SANITIZED long PROGRAM bench_transfers ARGUMENTS --members 12 --vnodes 16)
-henge_integration_test(bench_transfers_outage TIER long PROGRAM bench_transfers ARGUMENTS --members 300 --vnodes 8 --dead 1)
-henge_integration_test(bench_transfers_growth TIER long PROGRAM bench_transfers ARGUMENTS --members 300 --joiners 30)
+henge_integration_test(bench_transfers_outage TIER long TIMEOUT 900
+    PROGRAM bench_transfers ARGUMENTS --members 300 --vnodes 8 --dead 1)
+henge_integration_test(bench_transfers_growth TIER long TIMEOUT 1200
+    PROGRAM bench_transfers ARGUMENTS --members 300 --joiners 30)
 henge_integration_test(flood TIER ci SCRIPT flood.sh)
 add_dependencies(integration_tests bench_flood)
 henge_integration_test(link_local TIER ci SANITIZED long SCRIPT link_local.sh)

@@ -615,7 +615,8 @@ class Suspension(Case):
 
 
 class Slurm(Case):
-    STEP = {**os.environ, "SLURM_STEP_NUM_TASKS": "4"}
+    # MPICH's transport would patch mmap, which crashes under AddressSanitizer.
+    STEP = {**os.environ, "SLURM_STEP_NUM_TASKS": "4", "UCX_MEM_EVENTS": "no"}
 
     def test_a_step_without_mpi_runs_alone(self) -> None:
         printed = self.bench(f"{SIMULATED} --nodes 6 --repeat 2", env=self.STEP)
