@@ -22,15 +22,24 @@ const char *printable(const char *text) {
     return text;
 }
 
+/* The text may be a small part of a long string, so nothing beyond its end is searched. */
+static size_t plain_length(const char *text, const char *end) {
+    const char *next = text;
+    while (next < end && strchr("\t\r\n", *next) == NULL) {
+        next++;
+    }
+    return (size_t)(next - text);
+}
+
 void printable_write(FILE *out, const char *text, size_t bytes) {
     for (const char *end = text + bytes; text < end;) {
-        const size_t length = strcspn(text, "\t\r\n"), left = (size_t)(end - text);
+        const size_t length = plain_length(text, end);
         if (length == 0) {
             fputc(*text++, out);
             continue;
         }
-        char *part = strndup(text, length < left ? length : left);
-        fputs(part != NULL ? printable(part) : "?", out);
+        char *part = calloc(length + 1, 1);
+        fputs(part != NULL ? printable(memcpy(part, text, length)) : "?", out);
         free(part);
         text += length;
     }
