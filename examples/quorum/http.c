@@ -239,7 +239,7 @@ static size_t leave_encoded(void *unused, struct MHD_Connection *connection, cha
 /* libmicrohttpd would parse what follows a '?' as a query, and a key with many '&' would then leave
  * it no memory for the body. It has no option against that, but `path` is in its input buffer. */
 static void hide_query(const char *path) {
-    char *mark = strchr(path, '?');
+    char *mark = strchr((char *)(uintptr_t)path, '?');
     if (mark != NULL) {
         mark[1] = '\0';
     }
